@@ -7,7 +7,18 @@ import { type Cluster, connect } from '../lib/index.js'
 import { hpaScaler, lacksTrace, readArrivals, replay, skeinScaler } from '../test/control/orchestrator/autoscale/arrivals.js'
 import { openFleet } from '../test/support/fleet.js'
 import { freePort } from '../test/support/ports.js'
-import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, timesRival, toTell } from './report.js'
+import {
+  atMost,
+  informationalRow,
+  machine,
+  median,
+  print,
+  type Row,
+  readArguments,
+  rowsOrFault,
+  skipped,
+  timesRival,
+} from './report.js'
 
 const program = `require('http').createServer((_, response) => response.end('ok')).listen(process.env.PORT, () => console.log('up'))`
 const task = { command: [process.execPath, '-e', program] }
@@ -91,7 +102,7 @@ async function measureWake(cluster: Cluster): Promise<readonly Row[]> {
       500,
       'ms',
     ),
-    toTell("the process's own start, ms", Math.round(median(own)), null, 'less'),
+    informationalRow("the process's own start, ms", Math.round(median(own)), null, 'less'),
   ]
 }
 
@@ -102,7 +113,7 @@ function replayAzure(): readonly Row[] {
   const [skein, hpa] = [replay(arrivals, skeinScaler()), replay(arrivals, hpaScaler())]
   return [
     timesRival(metric, skein.overloadedSeconds, hpa.overloadedSeconds, 0.5, 'less'),
-    toTell("Azure's hour: replica-seconds", skein.replicaSeconds, hpa.replicaSeconds, 'less'),
+    informationalRow("Azure's hour: replica-seconds", skein.replicaSeconds, hpa.replicaSeconds, 'less'),
   ]
 }
 

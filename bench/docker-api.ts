@@ -14,7 +14,7 @@ import { connect, createPeer, inlineDriver } from '../lib/index.js'
 import { requestsTo } from '../test/frontends/docker-api/support.js'
 import { enterLab, eventually } from '../test/support/engine.js'
 import { cliMain } from '../test/support/engine-cli.js'
-import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, toTell } from './report.js'
+import { atMost, informationalRow, machine, median, print, type Row, readArguments, rowsOrFault, skipped } from './report.js'
 
 const docker = '/usr/bin/docker'
 const [services, waiters] = [20, 20]
@@ -81,13 +81,13 @@ async function listRows(): Promise<readonly Row[]> {
   const first = await timeOf('/tasks')
   const rows = [
     atMost(`first list of ${tasks} tasks, which get their addresses, ms`, first.ms, 1_000, 'ms'),
-    toTell('its processor time, ms', first.processor, null, 'less'),
+    informationalRow('its processor time, ms', first.processor, null, 'less'),
   ]
   for (const [what, path] of Object.entries({ tasks: '/tasks', containers: '/containers/json' })) {
     const times = []
     for (let run = 0; run < runs; run++) times.push(await timeOf(path))
     rows.push(atMost(`list of ${tasks} ${what}, ms`, median(times.map(({ ms }) => ms)), 1_000, 'ms'))
-    rows.push(toTell('its processor time, ms', median(times.map(({ processor }) => processor)), null, 'less'))
+    rows.push(informationalRow('its processor time, ms', median(times.map(({ processor }) => processor)), null, 'less'))
   }
   return rows
 }

@@ -24,7 +24,7 @@ import { encodeCommand, Store, snapshotChunks, type Tables } from '../lib/protoc
 import type { StateMachine } from '../lib/raft/runner/index.js'
 import { RaftDisk } from '../lib/raft/wal/index.js'
 import { measureEventLoopLag } from './event-loop-lag.js'
-import { atMost, machine, print, type Row, readArguments, toTell } from './report.js'
+import { atMost, informationalRow, machine, print, type Row, readArguments } from './report.js'
 
 const keys = 250_000
 /** Keys written after the newest snapshot: a tenth of the total, a little more than the snapshot rule allows. */
@@ -148,8 +148,8 @@ async function measure(dir: string): Promise<readonly Row[]> {
   return [
     atMost(`start with ${keys} keys in random order, s of processor`, Math.round(full.cpuMs / 100) / 10, 6, 's'),
     atMost(`a new key and its removal among ${keys}, times that among 1000`, Math.round((many / few) * 100) / 100, 2, '×'),
-    toTell('memory, times the bytes of keys and values', times(full.memoryBytes - empty.memoryBytes), null, 'less'),
-    toTell('disk, times the bytes of keys and values', times(bytesUnder(dir)), null, 'less'),
+    informationalRow('memory, times the bytes of keys and values', times(full.memoryBytes - empty.memoryBytes), null, 'less'),
+    informationalRow('disk, times the bytes of keys and values', times(bytesUnder(dir)), null, 'less'),
   ]
 }
 

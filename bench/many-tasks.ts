@@ -3,7 +3,18 @@ import { dirname, join } from 'node:path'
 import { ReleaseYard } from '../test/cluster/releases.js'
 import { lacksRelease } from '../test/support/earlier-releases.js'
 import { type Run, runTasks } from './many-tasks/run.js'
-import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, timesRival, toTell } from './report.js'
+import {
+  atMost,
+  informationalRow,
+  machine,
+  median,
+  print,
+  type Row,
+  readArguments,
+  rowsOrFault,
+  skipped,
+  timesRival,
+} from './report.js'
 
 const withoutRelease = lacksRelease('0.4.0')
 const args = process.argv.slice(2)
@@ -31,8 +42,8 @@ async function smallRows(): Promise<readonly Row[]> {
   const time = `${tasks} tasks run on ${workers} workers, s`
   return [
     withoutRelease ? skipped(time, '≤ 0.6× rival', withoutRelease) : timesRival(time, ...both('seconds'), 0.6, 'less'),
-    toTell("the leader's processor time for each task, ms", ...both('leaderMsPerTask'), 'less'),
-    toTell("the workers' processor time for each task, ms", ...both('workersMsPerTask'), 'less'),
+    informationalRow("the leader's processor time for each task, ms", ...both('leaderMsPerTask'), 'less'),
+    informationalRow("the workers' processor time for each task, ms", ...both('workersMsPerTask'), 'less'),
     atMost("a manager's memory for each task, bytes", both('bytesPerTask')[0], 1_500, 'bytes', both('bytesPerTask')[1]),
   ]
 }
@@ -41,9 +52,9 @@ async function largeRows(): Promise<readonly Row[]> {
   for (let run = 0; run < runs; run++) large.push(await runTasks(own, 5 * tasks, 5 * workers))
   const growth = medianOf(large, 'seconds') / 5 / medianOf(ours, 'seconds')
   return [
-    toTell(`${5 * tasks} tasks run on ${5 * workers} workers, s`, medianOf(large, 'seconds'), null, 'less'),
-    toTell("the leader's processor time for each task, ms", medianOf(large, 'leaderMsPerTask'), null, 'less'),
-    toTell("the workers' processor time for each task, ms", medianOf(large, 'workersMsPerTask'), null, 'less'),
+    informationalRow(`${5 * tasks} tasks run on ${5 * workers} workers, s`, medianOf(large, 'seconds'), null, 'less'),
+    informationalRow("the leader's processor time for each task, ms", medianOf(large, 'leaderMsPerTask'), null, 'less'),
+    informationalRow("the workers' processor time for each task, ms", medianOf(large, 'workersMsPerTask'), null, 'less'),
     atMost('time for each task, beside the smaller run', Math.round(growth * 100) / 100, 1.3, '×'),
     atMost('elections, most in one run', Math.max(...large.map(({ elections }) => elections)), 0, 'elections'),
   ]

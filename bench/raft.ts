@@ -14,7 +14,7 @@ import type { Load, Loaded, LoaderMessage } from './raft/loader.js'
 import { silenceLeaders } from './raft/silent-machine.js'
 import { nodeFlags, SkeinCluster } from './raft/skein-cluster.js'
 import { sendSnapshotUnderLoad } from './raft/snapshot-load.js'
-import { atLeast, atMost, machine, median, percentile, print, type Row, skipped, timesRival, toTell } from './report.js'
+import { atLeast, atMost, informationalRow, machine, median, percentile, print, type Row, skipped, timesRival } from './report.js'
 
 const snapshotBytes = 500e6
 const here = dirname(fileURLToPath(import.meta.url))
@@ -136,8 +136,8 @@ function of(series: Series<Measured>, field: keyof Measured, rival: Rival): numb
   return series[rival].length === 0 ? null : round(median(series[rival].map((one) => one[field])))
 }
 
-function told(metric: string, series: Series<Measured>, field: keyof Measured, better: 'more' | 'less'): Row {
-  return toTell(metric, of(series, field, 'skein'), of(series, field, 'etcd'), better)
+function infoRow(metric: string, series: Series<Measured>, field: keyof Measured, better: 'more' | 'less'): Row {
+  return informationalRow(metric, of(series, field, 'skein'), of(series, field, 'etcd'), better)
 }
 
 function barred(metric: string, series: Series<Measured>, field: keyof Measured, times: number, better: 'more' | 'less'): Row {
@@ -184,12 +184,12 @@ async function writes(): Promise<Row[]> {
   const most = all.at(-1) as Series<Measured>
   return [
     ...each((clients, series, times) => barred(`writes/s, ${clients}`, series, 'perSecond', times, 'more')),
-    ...each((clients, series) => told(`write p50, ${clients}, ms`, series, 'p50Ms', 'less')),
-    ...each((clients, series) => told(`write p99, ${clients}, ms`, series, 'p99Ms', 'less')).slice(0, -1),
+    ...each((clients, series) => infoRow(`write p50, ${clients}, ms`, series, 'p50Ms', 'less')),
+    ...each((clients, series) => infoRow(`write p99, ${clients}, ms`, series, 'p99Ms', 'less')).slice(0, -1),
     barred('write p99, 256 clients, ms', most, 'p99Ms', 0.4, 'less'),
-    ...each((clients, series) => told(`writes per fsync of the leader, ${clients}`, series, 'perFsync', 'more')),
-    ...each((clients, series) => told(`CPU µs per write, three processes, ${clients}`, series, 'clusterCpuUs', 'less')),
-    told('CPU µs per write of the loader, 256 clients', most, 'loaderCpuUs', 'less'),
+    ...each((clients, series) => infoRow(`writes per fsync of the leader, ${clients}`, series, 'perFsync', 'more')),
+    ...each((clients, series) => infoRow(`CPU µs per write, three processes, ${clients}`, series, 'clusterCpuUs', 'less')),
+    infoRow('CPU µs per write of the loader, 256 clients', most, 'loaderCpuUs', 'less'),
   ]
 }
 
@@ -197,7 +197,7 @@ async function reads(): Promise<Row[]> {
   const [series] = await compare('get', [64])
   return [
     barred('linearizable reads/s, 64 clients', series as Series<Measured>, 'perSecond', 2, 'more'),
-    told('read p99, 64 clients, ms', series as Series<Measured>, 'p99Ms', 'less'),
+    infoRow('read p99, 64 clients, ms', series as Series<Measured>, 'p99Ms', 'less'),
   ]
 }
 

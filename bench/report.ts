@@ -74,7 +74,7 @@ export function timesRival(figure: string, skein: number, rival: number | null, 
 }
 
 /** A row without a bar. The ratio is above 1 where skein is better. */
-export function toTell(figure: string, skein: number, rival: number | null, better: 'more' | 'less'): Row {
+export function informationalRow(figure: string, skein: number, rival: number | null, better: 'more' | 'less'): Row {
   const part = rival === null ? null : better === 'more' ? skein / rival : rival / skein
   return { figure, skein, rival, ratio: part === null ? null : Math.round(part * 100) / 100, bar: '–', ok: true }
 }

@@ -7,7 +7,7 @@ import { librariesOf } from '../test/drill/images/base.js'
 import { enterLab, eventually } from '../test/support/engine.js'
 import { labBlocker } from '../test/support/lab.js'
 import { deploy, type Host, missingPrograms, server, startPair } from '../test/system/routed/hosts.js'
-import { machine, median, print, readArguments, timesRival, toTell } from './report.js'
+import { informationalRow, machine, median, print, readArguments, timesRival } from './report.js'
 
 const seconds = 4
 const { format, runs } = readArguments(process.argv.slice(2), 5)
@@ -76,7 +76,7 @@ for (let run = 0; run <= runs; run++)
 const [routed = 0, manual = 0, proxied = 0] = [...results.values()].map((each) => Math.round(median(each.slice(1))))
 const rows = [
   timesRival('routed network, Mbit/s', routed, manual, 0.9, 'more'),
-  toTell('ordinary network through the proxies, Mbit/s', proxied, manual, 'more'),
+  informationalRow('ordinary network through the proxies, Mbit/s', proxied, manual, 'more'),
 ]
 const kind = (await h1.sh('ip -o link show type wireguard')) === '' ? 'wireguard-go' : "the kernel's WireGuard"
 print({ machine: machine(), rows }, format, [`Medians of ${runs} runs of ${seconds} s. Rival: ${kind}, set up by hand.`])

@@ -2,7 +2,7 @@
 
 import { parseArgs } from 'node:util'
 import type { Client, ServiceSpec } from '../lib/index.js'
-import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, toTell } from './report.js'
+import { atMost, informationalRow, machine, median, print, type Row, readArguments, rowsOrFault } from './report.js'
 import { measureGoogle } from './scheduler/google.js'
 import { idleTask, Peers, until } from './scheduler/peers.js'
 import { measureTables } from './scheduler/tables.js'
@@ -79,8 +79,8 @@ async function measureCost(): Promise<readonly Row[]> {
   await create(client, 'many', 8_000, brief)
   const many = await cpuMsPerReplica('many', 8_000)
   return [
-    toTell('update of 100: ms of processor per replica, all peers', few, null, 'less'),
-    toTell('update of 8000: ms of processor per replica, all peers', many, null, 'less'),
+    informationalRow('update of 100: ms of processor per replica, all peers', few, null, 'less'),
+    informationalRow('update of 8000: ms of processor per replica, all peers', many, null, 'less'),
     atMost('processor time per replica, 8000 beside 100', round(many / few), 2, '×'),
   ]
 }
@@ -104,7 +104,7 @@ async function measureLoop(): Promise<readonly Row[]> {
   const beside = `update of 100 beside ${values.tasks} running`
   return [
     atMost(`${beside}: event loop of a manager, p99`, round(Math.max(...managers.map(({ loopP99Ms }) => loopP99Ms))), 20, 'ms'),
-    toTell(`${beside}: longest hold, ms`, round(Math.max(...managers.map(({ loopMaxMs }) => loopMaxMs))), null, 'less'),
+    informationalRow(`${beside}: longest hold, ms`, round(Math.max(...managers.map(({ loopMaxMs }) => loopMaxMs))), null, 'less'),
     atMost(`${beside}: leader changes`, (await client.clusterStatus()).term - term, 0, 'changes'),
   ]
 }

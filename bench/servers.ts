@@ -1,6 +1,6 @@
 /** How long `skein server add` takes for three new servers that have Docker and Node. They are containers of this machine. */
 import { bootServers, serversBlocker } from '../test/support/servers.js'
-import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, toTell } from './report.js'
+import { atMost, informationalRow, machine, median, print, type Row, readArguments, rowsOrFault, skipped } from './report.js'
 
 const { format, runs } = readArguments(process.argv.slice(2), 3)
 const metric = 'server add of three, s'
@@ -38,7 +38,7 @@ async function rows(): Promise<readonly Row[]> {
   for (let run = 0; run < runs; run++) times.push(await measure())
   return [
     atMost(metric, median(times.map(([first]) => first)), 60, 's'),
-    toTell('the same command again, s', median(times.map(([, second]) => second)), null, 'less'),
+    informationalRow('the same command again, s', median(times.map(([, second]) => second)), null, 'less'),
   ]
 }
 

@@ -13,7 +13,7 @@ import { eventually } from '../test/cluster/support.js'
 import { AppProcesses } from '../test/features/coordination/app-processes.js'
 import { freePorts } from '../test/support/ports.js'
 import type { Commands } from './apps/app.js'
-import { atMost, machine, print, type Row, toTell } from './report.js'
+import { atMost, informationalRow, machine, print, type Row } from './report.js'
 import { churnOf } from './soak/churn.js'
 
 const npm = new URL('../npm/', import.meta.url)
@@ -79,16 +79,16 @@ async function soak(): Promise<readonly Row[]> {
     return [
       atMost(`${part}: heap growth, MB`, growth('heapMb'), 1, 'MB'),
       atMost(`${part}: more file descriptors`, growth('descriptors'), 20, ''),
-      toTell(`${part}: directory growth, MB`, growth('diskMb'), null, 'less'),
-      toTell(`${part}: more files`, growth('files'), null, 'less'),
+      informationalRow(`${part}: directory growth, MB`, growth('diskMb'), null, 'less'),
+      informationalRow(`${part}: more files`, growth('files'), null, 'less'),
     ]
   }
-  const told = (label: string, managers: typeof fresh, metric: Metric) =>
-    toTell(label, most(managers.map((each) => each[metric])), null, 'less')
+  const infoRow = (label: string, managers: typeof fresh, metric: Metric) =>
+    informationalRow(label, most(managers.map((each) => each[metric])), null, 'less')
   return [
-    told('heap of a new manager, MB', fresh, 'heapMb'),
-    told('heap with full histories, MB', full, 'heapMb'),
-    told('directory with full histories, MB', full, 'diskMb'),
+    infoRow('heap of a new manager, MB', fresh, 'heapMb'),
+    infoRow('heap with full histories, MB', full, 'heapMb'),
+    infoRow('directory with full histories, MB', full, 'diskMb'),
     ...growthRows('last part', previous, last),
   ]
 }

@@ -11,7 +11,7 @@ import { payloadBytesMax } from '../lib/runtime/ingress/proxy/tunnel/frames.js'
 import { acceptTunnel, dialTunnel } from '../lib/runtime/ingress/proxy/tunnel/handshake.js'
 import { type OpenRequest, Tunnel, type TunnelUser } from '../lib/runtime/ingress/proxy/tunnel/tunnel.js'
 import { initialWindowBytes } from '../lib/runtime/ingress/proxy/tunnel/window.js'
-import { machine, median, print, type Row, readArguments, toTell } from './report.js'
+import { informationalRow, machine, median, print, type Row, readArguments } from './report.js'
 
 /** Resolves with a stream once the other end has accepted it. The task `echo` returns what it gets, and `sink` drops it. */
 type Open = (task: 'echo' | 'sink') => Promise<Duplex>
@@ -141,7 +141,7 @@ for (const workload of workloads) {
     for (const side of run % 2 === 0 ? [0, 1] : [1, 0]) results[side]?.push(await measure(workload, sides[side] as Open))
   const row = (metric: string, better: 'more' | 'less', of: (result: (typeof results)[0][0]) => number): Row => {
     const [ours = 0, theirs = 0] = results.map((each) => Number(median(each.slice(1).map(of)).toPrecision(3)))
-    return toTell(`${workload.name}: ${metric}`, ours, theirs, better)
+    return informationalRow(`${workload.name}: ${metric}`, ours, theirs, better)
   }
   rows.push(
     workload.run === requestMany

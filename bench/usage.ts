@@ -9,7 +9,7 @@ import { createPeer, dockerDriver, processDriver, type ServiceSpec } from '../li
 import type { RuntimeDriver } from '../lib/runtime/drivers/index.js'
 import { enterLab, eventually } from '../test/support/engine.js'
 import { labBlocker } from '../test/support/lab.js'
-import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, toTell } from './report.js'
+import { atMost, informationalRow, machine, median, print, type Row, readArguments, rowsOrFault, skipped } from './report.js'
 
 const barPercent = 2
 /** The first figure of processor use needs two rounds. */
@@ -71,7 +71,7 @@ async function rowsOf(kind: string, driver: RuntimeDriver, task: ServiceSpec['ta
   const round = (percent: number): number => Math.round(percent * 100) / 100
   return [
     atMost(`measuring ${tasks} ${kind}, % of a core`, round(on - off), (barPercent * tasks) / 100, '%'),
-    toTell(`the whole peer with ${tasks} ${kind}, % of a core`, round(on), round(off), 'less'),
+    informationalRow(`the whole peer with ${tasks} ${kind}, % of a core`, round(on), round(off), 'less'),
   ]
 }
 

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { createRequire } from 'node:module'
 import type { Client } from '../../lib/index.js'
 import { AppProcesses } from '../../test/features/coordination/app-processes.js'
-import { atMost, median, type Row, skipped, timesRival, toTell } from '../report.js'
+import { atMost, informationalRow, median, type Row, skipped, timesRival } from '../report.js'
 import type { Commands } from './app.js'
 import { hasRedis, startRedis } from './redis.js'
 
@@ -38,7 +38,7 @@ export async function cacheRateRows(runs: number): Promise<readonly Row[]> {
   })
   const besideRedis = (what: string, { cache = 0, redis }: typeof reads): Row => {
     const metric = `cache ${what}/s, compared with ioredis on one Redis`
-    return redis === undefined ? skipped(metric, '–', 'no redis-server') : toTell(metric, cache, redis, 'more')
+    return redis === undefined ? skipped(metric, '–', 'no redis-server') : informationalRow(metric, cache, redis, 'more')
   }
   return [
     timesRival('cache reads/s of 1 KB, 64 in flight, compared with kv.get', reads.cache ?? 0, reads.kv ?? null, 1, 'more'),

@@ -2,8 +2,8 @@
 import { setTimeout } from 'node:timers/promises'
 import { AppProcesses } from '../../test/features/coordination/app-processes.js'
 import { EtcdCluster, etcdVersion } from '../raft/etcd-cluster.js'
-import { calmMs, loseLeader } from '../raft/failover.js'
-import { median, type Row, skipped, toTell } from '../report.js'
+import { loseLeader, settleMs } from '../raft/failover.js'
+import { informationalRow, median, type Row, skipped } from '../report.js'
 import type { Commands } from './app.js'
 
 const metrics = {
@@ -24,7 +24,7 @@ export async function failoverRows(runs: number, etcd: string): Promise<readonly
         ours.push(await pauseMs(cluster, loss === 'killed' ? 'SIGKILL' : 'SIGSTOP'))
         theirs.push(await loseLeader(rival, loss))
       }
-      rows.push(toTell(metrics[loss], Math.round(median(ours)), Math.round(median(theirs)), 'less'))
+      rows.push(informationalRow(metrics[loss], Math.round(median(ours)), Math.round(median(theirs)), 'less'))
     }
     return rows
   } finally {
@@ -34,7 +34,7 @@ export async function failoverRows(runs: number, etcd: string): Promise<readonly
 
 /** One `kv.put` of another manager, with the retries that the library makes by itself. */
 async function pauseMs(cluster: AppProcesses<Commands>, signal: NodeJS.Signals): Promise<number> {
-  await setTimeout(calmMs)
+  await setTimeout(settleMs)
   const leader = await cluster.leader()
   const lostMs = performance.now()
   leader.signal(signal)

@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { deferred } from '../../lib/base/async/deferred.js'
 import { AppProcesses } from '../../test/features/coordination/app-processes.js'
-import { atMost, median, type Row, skipped, timesRival, toTell } from '../report.js'
+import { atMost, informationalRow, median, type Row, skipped, timesRival } from '../report.js'
 import type { Commands } from './app.js'
 import { startBullMq } from './bullmq.js'
 import { hostMs, inFlight, jobsPerSecond, sample, targetOf } from './queue-loads.js'
@@ -53,7 +53,7 @@ export async function queueRateRows(runs: number): Promise<readonly Row[]> {
     return (await alternateRounds(3 * runs, ...sides)).map((rates) => Math.round(median(rates))) as [number, number]
   }
   return [
-    toTell(`${metric}, cold`, ...(await ratesAfter(warmUpJobs.cold)), 'more'),
+    informationalRow(`${metric}, cold`, ...(await ratesAfter(warmUpJobs.cold)), 'more'),
     timesRival(`${metric}, warm`, ...(await ratesAfter(warmUpJobs.warm)), 1.8, 'more'),
   ]
 }

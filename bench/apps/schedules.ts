@@ -1,7 +1,7 @@
 /** The cost of firing a job schedule, among few and among many schedules. */
 import { setTimeout } from 'node:timers/promises'
 import { eventually } from '../../test/cluster/support.js'
-import { atMost, type Row, toTell } from '../report.js'
+import { atMost, informationalRow, type Row } from '../report.js'
 import { sample } from './queue-loads.js'
 import { alternateRounds, rounded, startCluster } from './queues.js'
 
@@ -64,8 +64,8 @@ export async function scheduleRows(runs: number): Promise<readonly Row[]> {
     (all) => all.reduce((sum, each) => sum + each) / all.length,
   )
   return [
-    toTell("one firing among 10,000 schedules, µs of the managers' CPU time", rounded(fewUs!), null, 'less'),
-    toTell("one firing among 100,000 schedules, µs of the managers' CPU time", rounded(manyUs!), null, 'less'),
+    informationalRow("one firing among 10,000 schedules, µs of the managers' CPU time", rounded(fewUs!), null, 'less'),
+    informationalRow("one firing among 100,000 schedules, µs of the managers' CPU time", rounded(manyUs!), null, 'less'),
     atMost('cost of one firing among 100,000 schedules, compared with 10,000', rounded(manyUs! / fewUs!), 1.5, '×'),
   ]
 }

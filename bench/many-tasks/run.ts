@@ -19,7 +19,7 @@ export interface Run {
 }
 
 const replicasMax = 100_000
-const patienceMs = 900_000
+const timeoutMs = 900_000
 const call = { deadlineMs: 60_000 }
 
 /** @param entry The entry file of the release to run. */
@@ -70,7 +70,7 @@ async function createAndWait({ services }: Pick<skein.Cluster, 'services'>, task
   }
   let running = 0
   while (running < tasks) {
-    if (performance.now() - fromMs > patienceMs) throw new Error(`${running} of ${tasks} run after ${patienceMs / 1_000} s`)
+    if (performance.now() - fromMs > timeoutMs) throw new Error(`${running} of ${tasks} run after ${timeoutMs / 1_000} s`)
     await sleep(500)
     // A call fails while the managers elect a leader, and elections are counted.
     const list = await services.list({}, call).catch(() => undefined)

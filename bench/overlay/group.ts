@@ -156,7 +156,7 @@ export class MemberGroup {
           running.address = message.address
           running.isListening = true
           resolve()
-        } else this.#heard(running, message)
+        } else this.#onMessage(running, message)
       })
       child.once('exit', (code, signal) => {
         const fault = new Error(`member ${number} ended by itself with ${code ?? signal}`)
@@ -190,13 +190,13 @@ export class MemberGroup {
     const tag = this.#nextTag++
     return new Promise((resolve, reject) => {
       const gone = (): void => reject(new Error(`member ${number} ended`))
-      const heard = (message: MemberMessage): void => {
+      const onMessage = (message: MemberMessage): void => {
         if (message.type !== 'counted' || message.tag !== tag) return
-        child.off('message', heard)
+        child.off('message', onMessage)
         child.off('exit', gone)
         resolve(message.counts)
       }
-      child.on('message', heard)
+      child.on('message', onMessage)
       child.once('exit', gone)
       child.send({ type: 'count', tag } satisfies MemberOrder)
     })
@@ -215,7 +215,7 @@ export class MemberGroup {
     process.off('exit', this.#onExit)
   }
 
-  #heard(member: Running, message: MemberMessage): void {
+  #onMessage(member: Running, message: MemberMessage): void {
     // A killed process's last messages may arrive after its successor's first.
     if (this.#running.get(member.number) !== member) return
     switch (message.type) {

@@ -1,7 +1,7 @@
 /** Measures an idle leader's CPU time, as the OS reports it, with three managers and many workers over TLS. */
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { atMost, type Row, skipped, toTell } from '../report.js'
+import { atMost, informationalRow, type Row, skipped } from '../report.js'
 import { round } from './cells.js'
 import type { SentBytes } from './idle-peers.js'
 import { PeerProcess } from './peer-process.js'
@@ -62,12 +62,12 @@ async function idleIn(dir: string, metric: string): Promise<Row[]> {
     const sent = 'payload bytes a second'
     return [
       atMost(metric, round(leader.percent, 2), percentMax, '%'),
-      told('a follower beside it, % of a core', round(follower.percent, 2)),
-      told('one of its workers, % of a core', round(worker.percent, 2)),
-      told(`sent by the idle leader for gossip, ${sent}`, round(leader.gossip, 1)),
-      told(`sent by the idle leader for membership, ${sent}`, round(leader.membership, 1), healthOf(leader)),
-      told(`sent by one of its workers for gossip, ${sent}`, round(worker.gossip, 1)),
-      told(`sent by one of its workers for membership, ${sent}`, round(worker.membership, 1), healthOf(worker)),
+      infoRow('a follower beside it, % of a core', round(follower.percent, 2)),
+      infoRow('one of its workers, % of a core', round(worker.percent, 2)),
+      infoRow(`sent by the idle leader for gossip, ${sent}`, round(leader.gossip, 1)),
+      infoRow(`sent by the idle leader for membership, ${sent}`, round(leader.membership, 1), healthOf(leader)),
+      infoRow(`sent by one of its workers for gossip, ${sent}`, round(worker.gossip, 1)),
+      infoRow(`sent by one of its workers for membership, ${sent}`, round(worker.membership, 1), healthOf(worker)),
     ]
   } finally {
     await Promise.all(all.map((each) => each.end()))
@@ -108,6 +108,6 @@ function meanOf(spent: readonly Spent[], peers = 1): Spent {
 
 const healthOf = ({ healthScore }: Spent): string => `(worst health score before and after: ${healthScore})`
 
-function told(metric: string, value: number, label = ''): Row {
-  return { ...toTell(metric, value, null, 'less'), bar: `– ${label}`.trim() }
+function infoRow(metric: string, value: number, label = ''): Row {
+  return { ...informationalRow(metric, value, null, 'less'), bar: `– ${label}`.trim() }
 }

@@ -2,14 +2,14 @@
 import { namespaceSkipReason, openNamespaces } from '../../test/chaos/network.js'
 import { filterPackets, packetFilterSkipReason } from '../../test/chaos/packet-filter.js'
 import { MemberGroup } from './group.js'
-import { type Calm, wait, watchPeace } from './peace.js'
+import { type SteadyStats, wait, watchPeace } from './peace.js'
 
 /** Counts false accusations under packet loss, or returns why this machine cannot measure them. */
 export async function loseAtRandom(
   members: number,
   lossRate: number,
   forMs: number,
-): Promise<Calm | { readonly skipped: string }> {
+): Promise<SteadyStats | { readonly skipped: string }> {
   const skipReason = namespaceSkipReason() ?? packetFilterSkipReason()
   if (skipReason !== undefined) return { skipped: skipReason }
   const network = await openNamespaces(members)

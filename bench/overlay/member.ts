@@ -90,11 +90,11 @@ async function run(setup: MemberSetup): Promise<void> {
   let isComplete = false
   runner.watch(({ type, member }) => {
     const atMs = monotonicMs()
-    if (type === 'failed') tell({ type, subject: member.id, atMs })
-    if (type === 'suspect' && member.accusations.some(({ by }) => by === node)) tell({ type, subject: member.id, atMs })
+    if (type === 'failed') sendToParent({ type, subject: member.id, atMs })
+    if (type === 'suspect' && member.accusations.some(({ by }) => by === node)) sendToParent({ type, subject: member.id, atMs })
     if (isComplete === (runner.core.hereCount === setup.members)) return
     isComplete = !isComplete
-    tell({ type: isComplete ? 'complete' : 'incomplete', atMs })
+    sendToParent({ type: isComplete ? 'complete' : 'incomplete', atMs })
   })
   process.on('message', ({ tag }: MemberOrder) => {
     const { sent: datagrams, sentBytes: datagramBytes } = lane.counters
@@ -108,15 +108,15 @@ async function run(setup: MemberSetup): Promise<void> {
       healthScore: runner.core.healthScore,
       isStreamOnly: isStreamOnly === 1,
     }
-    tell({ type: 'counted', tag, counts })
+    sendToParent({ type: 'counted', tag, counts })
   })
   process.once('disconnect', () => process.exit(0)) // the parent is gone
   runner.start()
   for (const seed of setup.seeds) pool.keep(seed.node, seed.address, 'bench')
-  tell({ type: 'listening', address: pool.address })
+  sendToParent({ type: 'listening', address: pool.address })
 }
 
-function tell(message: MemberMessage): void {
+function sendToParent(message: MemberMessage): void {
   process.send?.(message)
 }
 

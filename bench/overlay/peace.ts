@@ -2,14 +2,14 @@
 import type { Member, MemberGroup } from './group.js'
 
 /** Statistics of a period in which no member died. */
-export interface Calm {
+export interface SteadyStats {
   readonly falseDead: number
   readonly suspicions: number
   readonly nodeHours: number
 }
 
 /** Counts false accusations while `disturb` runs. @throws if a member exits meanwhile */
-export async function watchPeace(group: MemberGroup, disturb: () => Promise<void>): Promise<Calm> {
+export async function watchPeace(group: MemberGroup, disturb: () => Promise<void>): Promise<SteadyStats> {
   const countBefore = group.accusations.length
   const beganMs = performance.now()
   await Promise.race([disturb(), group.broken])

@@ -38,20 +38,20 @@ export class PeerProcess {
     this.child.send({ tag, order })
     return new Promise((resolve, reject) => {
       const over = (): void => {
-        this.child.off('message', heard)
+        this.child.off('message', onMessage)
         this.child.off('exit', gone)
       }
       const gone = (): void => {
         over()
         reject(new Error(`${order.type}: its process ended`))
       }
-      const heard = (message: { readonly tag: number; readonly answer?: unknown; readonly error?: string }): void => {
+      const onMessage = (message: { readonly tag: number; readonly answer?: unknown; readonly error?: string }): void => {
         if (message.tag !== tag) return
         over()
         if (message.error === undefined) resolve(message.answer)
         else reject(new Error(`${order.type}: ${message.error}`))
       }
-      this.child.on('message', heard)
+      this.child.on('message', onMessage)
       this.child.once('exit', gone)
     })
   }

@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { cpuMsOf } from '../raft/cluster.js'
-import { type Row, toTell } from '../report.js'
+import { informationalRow, type Row } from '../report.js'
 import { memberEnv, nodeFlags } from './group.js'
 import { PeerProcess } from './peer-process.js'
 import { withScratch } from './scratch.js'
@@ -41,8 +41,8 @@ async function formIn(dir: string, peers: number): Promise<Row[]> {
     const cpuMs = cpuMsOf(all.map(({ child }) => child.pid as number))
     const name = `${peers} whole peers (a manager, ${peers - 1} workers that join by token), each a process`
     return [
-      toTell(`${name}, from nothing → all ready at the manager, ms`, tookMs, null, 'less'),
-      ...(cpuMs === undefined ? [] : [toTell(`${name}, processor time of all until then, ms`, cpuMs, null, 'less')]),
+      informationalRow(`${name}, from nothing → all ready at the manager, ms`, tookMs, null, 'less'),
+      ...(cpuMs === undefined ? [] : [informationalRow(`${name}, processor time of all until then, ms`, cpuMs, null, 'less')]),
     ]
   } finally {
     await Promise.all(all.map((each) => each.end()))

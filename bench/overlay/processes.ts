@@ -1,7 +1,7 @@
 /** The rows measured on members that are processes of this machine. */
 
 import { cpuMsOf } from '../raft/cluster.js'
-import { atMost, median, percentile, type Row, rowsOrFault, skipped, toTell } from '../report.js'
+import { atMost, informationalRow, median, percentile, type Row, rowsOrFault, skipped } from '../report.js'
 import type { Arguments, Part } from './arguments.js'
 import { type Known, killOne } from './crash.js'
 import { MemberGroup } from './group.js'
@@ -115,12 +115,12 @@ async function trafficRows(group: MemberGroup): Promise<Row[]> {
 
 async function stoppedRows(group: MemberGroup, record: RecordResult): Promise<Row[]> {
   const victims = group.members.slice(-stopped.members)
-  const calm = await watchPeace(group, () => stopInTurn(group, victims, stopped.forMs, stopped.betweenMs))
+  const steady = await watchPeace(group, () => stopInTurn(group, victims, stopped.forMs, stopped.betweenMs))
   await group.untilComplete()
-  record('stopped', calm)
+  record('stopped', steady)
   const seconds = stopped.forMs / 1000
   const metric = `false deaths while ${stopped.members} of ${group.size} ${alone} are SIGSTOPped for ${seconds} s in turn`
-  return [atMost(metric, calm.falseDead, 0, '')]
+  return [atMost(metric, steady.falseDead, 0, '')]
 }
 
 async function killedRows(group: MemberGroup, kills: number, rival: Known | undefined, record: RecordResult): Promise<Row[]> {
@@ -173,8 +173,12 @@ async function memberlistRows(
     rivals.set(members, known)
     const name = `memberlist in this run, one of ${members} SIGKILLed →`
     rows.push(
-      { ...toTell(`${name} the first knows, median of ${kills}, ms`, 0, known.firstMs, 'less'), skein: null, ratio: null },
-      { ...toTell(`${name} all know, median of ${kills}, ms`, 0, known.allMs, 'less'), skein: null, ratio: null },
+      {
+        ...informationalRow(`${name} the first knows, median of ${kills}, ms`, 0, known.firstMs, 'less'),
+        skein: null,
+        ratio: null,
+      },
+      { ...informationalRow(`${name} all know, median of ${kills}, ms`, 0, known.allMs, 'less'), skein: null, ratio: null },
     )
   }
   return rows
@@ -187,8 +191,8 @@ function medianOf(all: readonly Known[], field: keyof Known): number {
 async function lossRows(minutes: number, record: RecordResult): Promise<Row[]> {
   const { members, rate } = lossy
   const metric = `false deaths in ${minutes} min at ${100 * rate} % loss, ${members} ${alone} in namespaces`
-  const calm = await loseAtRandom(members, rate, minutes * 60_000)
-  if ('skipped' in calm) return [skipped(metric, '≤ 0', calm.skipped)]
-  record('loss', calm)
-  return [atMost(metric, calm.falseDead, 0, '')]
+  const steady = await loseAtRandom(members, rate, minutes * 60_000)
+  if ('skipped' in steady) return [skipped(metric, '≤ 0', steady.skipped)]
+  record('loss', steady)
+  return [atMost(metric, steady.falseDead, 0, '')]
 }

@@ -8,7 +8,7 @@ import {
   restartAll,
   restartOne,
 } from '../../test/lab/sim/overlay/index.js'
-import { atMost, median, missed, percentile, type Row, skipped, toTell } from '../report.js'
+import { atMost, informationalRow, median, missed, percentile, type Row, skipped } from '../report.js'
 import { type Cell, firstWord, fullSeeds, type RecordResult, round, type Size, sizes } from './cells.js'
 
 type BySize = Readonly<Partial<Record<Size, number>>>
@@ -169,5 +169,5 @@ export function rowsOf({ name, memberlist, of, spreads }: Metric, size: Size, to
 function spreadRow(metric: string, seeds: number, spread: number, reason: string | undefined): Row {
   if (seeds < 2) return skipped(metric, `≤ ${spreadMax}`, 'of one seed')
   if (reason === undefined) return atMost(metric, spread, spreadMax, `(${seeds} seeds)`)
-  return { ...toTell(metric, spread, null, 'less'), bar: `– (${reason})` }
+  return { ...informationalRow(metric, spread, null, 'less'), bar: `– (${reason})` }
 }

@@ -8,7 +8,7 @@ import { type Target, valueBytes } from './target.js'
 const pollEveryMs = 5
 const giveUpMs = 30_000
 /** Pause between failovers, so that links and timers settle in either system. */
-export const calmMs = 3500
+export const settleMs = 3500
 
 /**
  * `killed`: SIGKILL, the system closes its sockets. `silent`: SIGSTOP, its sockets stay open and nothing answers, as when its machine
@@ -22,7 +22,7 @@ export type Loss =
 
 /** Milliseconds from losing the leader to the next acknowledged write. The old leader has caught up again on return. */
 export async function loseLeader(cluster: Cluster, loss: Loss): Promise<number> {
-  await new Promise((resolve) => setTimeout(resolve, calmMs))
+  await new Promise((resolve) => setTimeout(resolve, settleMs))
   const leader = await cluster.leader()
   const others = cluster.members.filter((member) => member !== leader)
   const targets = await Promise.all(others.map((member) => connect(cluster, member)))

@@ -55,7 +55,7 @@ async function run({ rival, address, kind, clients, warmUpMs, countMs }: Load): 
   for (let client = 0; client < clients; client++) sendRequest(targets[client % count] as Target)
   await new Promise((resolve) => setTimeout(resolve, warmUpMs))
   state = 'counting'
-  tell({ type: 'counting' })
+  sendToParent({ type: 'counting' })
   const [beganMs, cpu] = [performance.now(), process.cpuUsage()]
   await new Promise((resolve) => setTimeout(resolve, countMs))
   state = 'over'
@@ -67,10 +67,10 @@ async function run({ rival, address, kind, clients, warmUpMs, countMs }: Load): 
     latencies[Math.min(latencies.length - 1, Math.floor(latencies.length * part))] ?? Number.NaN
   const done = latencies.length
   const loaded = { done, failed, perSecond: done / seconds, p50Ms: at(0.5), p99Ms: at(0.99), loaderCpuUs: (user + system) / done }
-  tell({ type: 'counted', loaded })
+  sendToParent({ type: 'counted', loaded })
 }
 
-function tell(message: LoaderMessage): void {
+function sendToParent(message: LoaderMessage): void {
   process.send?.(message)
 }
 

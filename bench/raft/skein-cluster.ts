@@ -153,13 +153,13 @@ export class SkeinCluster implements Cluster {
     const { child } = this.#running(member)
     return new Promise((resolve, reject) => {
       const gone = (): void => reject(new Error(`${member.name} ended`))
-      const heard = (message: unknown): void => {
+      const onMessage = (message: unknown): void => {
         if ((message as { readonly tag?: number }).tag !== order.tag) return
-        child.off('message', heard)
+        child.off('message', onMessage)
         child.off('exit', gone)
         resolve(message as PeerMessage)
       }
-      child.on('message', heard)
+      child.on('message', onMessage)
       child.once('exit', gone)
       child.send(order)
     })

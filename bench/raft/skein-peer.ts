@@ -95,7 +95,7 @@ void ended.then((error) => {
 
 const port = createServer({ noDelay: true }, serve)
 await new Promise<void>((resolve) => port.listen(0, setup.host, resolve))
-tell({ type: 'listening', links: pool.address, clientPort: (port.address() as AddressInfo).port })
+sendToParent({ type: 'listening', links: pool.address, clientPort: (port.address() as AddressInfo).port })
 
 process.on('message', (order: PeerOrder) => void carryOut(order))
 process.on('disconnect', () => process.exit()) // the benchmark is over, however it ended
@@ -117,19 +117,19 @@ async function carryOut(order: PeerOrder): Promise<void> {
       const { fsyncs, entriesWritten, snapshotsTaken, snapshotsInstalled, ticksMissed } = raft.metrics()
       const snapshotsUnderWay = transfers.filter(({ direction }) => direction === 'out').length
       const counts = { fsyncs, entriesWritten, snapshotsTaken, snapshotsInstalled, snapshotsUnderWay, ticksMissed }
-      tell({ type: 'status', tag: order.tag, status: { leads: role === 'leader', term, appliedIndex, ...counts } })
+      sendToParent({ type: 'status', tag: order.tag, status: { leads: role === 'leader', term, appliedIndex, ...counts } })
       return
     }
     case 'grow':
       for (const command of Ballast.grow(order.sizeBytes)) await raft.propose(command)
-      tell({ type: 'done', tag: order.tag })
+      sendToParent({ type: 'done', tag: order.tag })
       return
     case 'snapshot':
       await raft.snapshot()
-      tell({ type: 'done', tag: order.tag })
+      sendToParent({ type: 'done', tag: order.tag })
       return
     case 'propose':
-      tell({ type: 'proposed', tag: order.tag, perSecond: await proposeFor(raft, order.inFlight, order.forMs) })
+      sendToParent({ type: 'proposed', tag: order.tag, perSecond: await proposeFor(raft, order.inFlight, order.forMs) })
   }
 }
 
@@ -212,6 +212,6 @@ class ResponseWriter {
   }
 }
 
-function tell(message: PeerMessage): void {
+function sendToParent(message: PeerMessage): void {
   process.send?.(message)
 }

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { createPeer } from '../../lib/index.js'
 import { selfSigned } from '../../test/support/self-signed.js'
-import { median, type Row, skipped, timesRival, toTell } from '../report.js'
+import { informationalRow, median, type Row, skipped, timesRival } from '../report.js'
 import { converged, firstResponse, hosts, httpPort, requestOnce, type Settings, webTask } from './cluster.js'
 import { processorMicros, type Rival, startRival } from './rivals.js'
 
@@ -58,7 +58,7 @@ export async function besideCaddy({ runs }: Settings): Promise<readonly Row[]> {
       }
       const of = (rounds: Round[], key: keyof Round): number => Math.round(median(rounds.map((each) => each[key])))
       rows.push(timesRival(load.figure, of(ours, 'rate'), of(theirs, 'rate'), load.times, 'more'))
-      rows.push(toTell("  the proxy's processor time per request, µs", of(ours, 'cost'), of(theirs, 'cost'), 'less'))
+      rows.push(informationalRow("  the proxy's processor time per request, µs", of(ours, 'cost'), of(theirs, 'cost'), 'less'))
     }
     return rows
   } finally {

@@ -4,7 +4,7 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import packet from 'dns-packet'
-import { atLeast, median, type Row, toTell } from '../report.js'
+import { atLeast, informationalRow, median, type Row } from '../report.js'
 import type { Settings } from './cluster.js'
 
 const queries = Array.from({ length: 200 }, (_, id) => packet.encode({ id, questions: [{ type: 'A', name: `web${id}` }] }))
@@ -23,7 +23,7 @@ export async function dns({ runs }: Settings): Promise<readonly Row[]> {
     const [skein, rival] = [median(answers.slice(1)), median(echoes.slice(1))]
     return [
       atLeast('DNS answers per second and node, on loopback', skein, 20_000, '/s'),
-      toTell('DNS answers per second, beside a bare Node UDP echo', skein, rival, 'more'),
+      informationalRow('DNS answers per second, beside a bare Node UDP echo', skein, rival, 'more'),
     ]
   } finally {
     child.kill()

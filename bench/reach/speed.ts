@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { HostPort } from '../../lib/base/host-port.js'
-import { atMost, median, percentile, type Row, skipped, timesRival, toTell } from '../report.js'
+import { atMost, informationalRow, median, percentile, type Row, skipped, timesRival } from '../report.js'
 import {
   converged,
   entrances,
@@ -79,14 +79,14 @@ async function compare(
     Math.round(median(rounds.filter((round) => round.name === name).map((round) => round[key])))
   const beside = (name: keyof Paths, rival: string, times: number): Row[] => [
     timesRival(`${metric}, beside ${rival}`, of('skein'), of(name), times, 'more'),
-    toTell(`  the proxy's processor time per ${unit}, µs`, of('skein', 'cost'), of(name, 'cost'), 'less'),
+    informationalRow(`  the proxy's processor time per ${unit}, µs`, of('skein', 'cost'), of(name, 'cost'), 'less'),
   ]
   return [
     ...beside('bare', 'a bare Node proxy', 0.9),
     ...(paths.haproxy
       ? beside('haproxy', 'HAProxy', 0.5)
       : [skipped(`${metric}, beside HAProxy`, '≥ 0.5× rival', 'apt-get install haproxy')]),
-    toTell(`${metric}, to another node, encrypted`, of('remote'), null, 'more'),
+    informationalRow(`${metric}, to another node, encrypted`, of('remote'), null, 'more'),
   ]
 }
 
@@ -150,7 +150,7 @@ async function idleMemory({ host, port, pid }: Proxied): Promise<Row> {
       await Promise.all(sockets.slice(-100).map(roundTripMs))
     }
     const residentMiB = Math.round(read('status', /VmRSS:\s+(\d+)/) / 1024)
-    return toTell(`the proxy's memory with ${count} idle connections, MiB`, residentMiB, null, 'less')
+    return informationalRow(`the proxy's memory with ${count} idle connections, MiB`, residentMiB, null, 'less')
   } finally {
     // A reset leaves no port in TIME_WAIT, which would slow down the next measurement.
     for (const socket of sockets) socket.resetAndDestroy()

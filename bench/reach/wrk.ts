@@ -9,7 +9,7 @@ import * as skein from '../../lib/index.js'
 import { ReleaseYard } from '../../test/cluster/releases.js'
 import { lacksRelease, lastRelease } from '../../test/support/earlier-releases.js'
 import { selfSigned } from '../../test/support/self-signed.js'
-import { median, type Row, skipped, timesRival, toTell } from '../report.js'
+import { informationalRow, median, type Row, skipped, timesRival } from '../report.js'
 import { caddy, startCaddy } from './caddy.js'
 import { converged, firstResponse, hosts, httpPort, requestOnce, type Settings, webTask } from './cluster.js'
 
@@ -53,7 +53,7 @@ export async function besideRivalsByWrk({ runs }: Settings): Promise<readonly Ro
       const [own = 0, ofCaddy = 0, ofReleased = 0] = sides.map(({ rates }) => median(rates))
       const row = (rivalName: string, rate: number, bar: number | undefined): Row => {
         const metric = `${name} by route, a second, beside ${rivalName}`
-        return bar === undefined ? toTell(metric, own, rate, 'more') : timesRival(metric, own, rate, bar, 'more')
+        return bar === undefined ? informationalRow(metric, own, rate, 'more') : timesRival(metric, own, rate, bar, 'more')
       }
       rows.push(row('Caddy', ofCaddy, bars.caddy), row(lastRelease, ofReleased, bars.released))
     }

@@ -10,7 +10,7 @@ import { chunksOf } from '../../lib/control/orchestrator/chunks.js'
 import { planServices } from '../../lib/control/orchestrator/index.js'
 import { placementSteps } from '../../lib/scheduler/index.js'
 import { BenchCluster } from '../../test/control/orchestrator/bench-cluster.js'
-import { atLeast, atMost, type Row, skipped, toTell } from '../report.js'
+import { atLeast, atMost, informationalRow, type Row, skipped } from '../report.js'
 
 const dir = join(
   process.env.SKEIN_TRACES ?? fileURLToPath(new URL('../../../../shared/data/traces', import.meta.url)),
@@ -26,8 +26,8 @@ export function measureGoogle(): readonly Row[] {
   return [
     atLeast('Google trace: CPU allocated', full.cpuPercent, 91, '%'),
     atMost(`Google trace: unplaced tasks of priority ${productionPriority} or more`, full.unplacedProduction, 0, 'tasks'),
-    toTell(`Google trace: tasks placed, of ${full.tasks}`, full.tasks - full.unplaced, null, 'more'),
-    toTell('Google trace: seconds of processor to place and apply', full.seconds, null, 'less'),
+    informationalRow(`Google trace: tasks placed, of ${full.tasks}`, full.tasks - full.unplaced, null, 'more'),
+    informationalRow('Google trace: seconds of processor to place and apply', full.seconds, null, 'less'),
     atMost('Google trace on 1.5× the capacity: unplaced tasks', ample.unplaced, 0, 'tasks'),
   ]
 }

@@ -10,7 +10,7 @@ import { labAddress } from '../../test/support/lab.js'
 import { cliFile } from '../../test/support/lab-peer.js'
 import { rcloneProgram, startRclone, withoutRclone } from '../../test/support/rclone.js'
 import { passphrase } from '../../test/system/rebuild/support.js'
-import { atMost, median, type Row, skipped, timesRival, toTell } from '../report.js'
+import { atMost, informationalRow, median, type Row, skipped, timesRival } from '../report.js'
 import { costOf, measureBackup, onDisk, startManagers, wipe } from './off-site-lab.js'
 
 const run = promisify(execFile)
@@ -39,7 +39,7 @@ export async function databaseRows(lab: Lab, megabytes: number, runs: number): P
         256,
         'MB',
       ),
-      toTell('database: growth of the volume with its WAL, MB', middle('grownMb'), null, 'less'),
+      informationalRow('database: growth of the volume with its WAL, MB', middle('grownMb'), null, 'less'),
       timesRival(`database: stored MB for ${megabytes} MB`, middle('storedMb'), middle('rivalMb'), 1.2, 'less'),
       timesRival(`database: backup of ${megabytes} MB, s`, middle('seconds'), middle('rivalSeconds'), 2, 'less'),
       atMost(

@@ -6,7 +6,7 @@ import type { Lab, TestEngine } from '../../test/support/engine.js'
 import { labAddress } from '../../test/support/lab.js'
 import { startRclone, withoutRclone } from '../../test/support/rclone.js'
 import { passphrase, startUp } from '../../test/system/rebuild/support.js'
-import { atMost, median, type Row, skipped, timesRival, toTell } from '../report.js'
+import { atMost, informationalRow, median, type Row, skipped, timesRival } from '../report.js'
 import { type Cost, costOf, measureBackup, onDisk, residentMb, startManagers, wipe } from './off-site-lab.js'
 
 type Trip = Awaited<ReturnType<typeof travel>>
@@ -27,7 +27,7 @@ export async function offSiteRows(lab: Lab, megabytes: number, runs: number): Pr
         const [from, to] = [small.addedMb[way], large.addedMb[way]]
         return [
           timesRival(`off-site: ${way} of ${megabytes} MB, s`, ...both('seconds'), 1.5, 'less'),
-          toTell(`off-site: ${way}, processor seconds`, ...both('processorSeconds'), 'less'),
+          informationalRow(`off-site: ${way}, processor seconds`, ...both('processorSeconds'), 'less'),
           atMost(
             `off-site: ${way}, added memory at ${megabytes * 5} MB (${to} MB) over that at ${megabytes / 2} MB (${from} MB)`,
             Number((to / from).toFixed(2)),

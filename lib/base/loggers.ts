@@ -78,13 +78,13 @@ export function isLogger(value: unknown): boolean {
 
 /** Wraps the app's logger so that it can neither throw nor reject. Only the first failure is reported. */
 export function guarded(logger: Logger): Logger {
-  let isTold = false
+  let isReported = false
   const to =
     (level: keyof Logger) =>
     (o: object, msg: string): void => {
       const report = (error: unknown): void => {
-        if (!isTold) warnProcess(`the logger threw at ${level} "${msg}": ${messageOf(error)}`, error)
-        isTold = true
+        if (!isReported) warnProcess(`the logger threw at ${level} "${msg}": ${messageOf(error)}`, error)
+        isReported = true
       }
       try {
         dismissPromise(logger[level](o, msg), report)

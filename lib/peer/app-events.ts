@@ -16,13 +16,13 @@ export class AppEvents extends EventEmitter<PeerEvents> {
   leaderChanged(leader: string | undefined, term: number): void {
     const wasLost = this.#isLeaderLost
     this.#isLeaderLost = leader === undefined
-    if (!(wasLost && this.#isLeaderLost)) this.tell('leader', { leader, term })
+    if (!(wasLost && this.#isLeaderLost)) this.notify('leader', { leader, term })
   }
 
   /** Never throws: it is called from inside Raft, and the same faulty listener may run on every manager. */
-  tell<E extends keyof PeerEvents>(event: E, news: PeerEvents[E][0]): void {
+  notify<E extends keyof PeerEvents>(event: E, payload: PeerEvents[E][0]): void {
     for (const listener of this.rawListeners(event as keyof PeerEvents))
-      notifySafely(`a listener for '${event}'`, () => Reflect.apply(listener, this, [news]))
+      notifySafely(`a listener for '${event}'`, () => Reflect.apply(listener, this, [payload]))
   }
 }
 

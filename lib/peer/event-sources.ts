@@ -64,7 +64,7 @@ export class EventSources {
   roleMayHaveChanged(): void {
     const [role, was] = [this.#deps.role(), this.#role]
     this.#role = role
-    if (role !== was) this.#deps.events.tell('role', { role, was })
+    if (role !== was) this.#deps.events.notify('role', { role, was })
   }
 
   /** A worker takes no part in Raft, but opens a new session with each leader. Never rejects. */
@@ -87,7 +87,7 @@ export class EventSources {
     if (state === this.#present.get(node)) return
     if (state === 'alive' || state === 'suspect') this.#present.set(node, state)
     else if (!this.#present.delete(node)) return
-    this.#deps.events.tell('member', { node, state })
+    this.#deps.events.notify('member', { node, state })
   }
 }
 
@@ -97,6 +97,6 @@ export function sampleStalls(clock: Clock, events: AppEvents): () => void {
   return clock.every(sampleMs, () => {
     const blockedMs = Math.round(clock.now() - lastMs - sampleMs)
     lastMs = clock.now()
-    if (blockedMs >= stallMs) events.tell('stall', { blockedMs })
+    if (blockedMs >= stallMs) events.notify('stall', { blockedMs })
   })
 }

@@ -50,7 +50,7 @@ export interface ManagerPartDeps {
   self(): StoredIdentity
   /** Records that this manager has taken part in Raft. From then on a missing log is an error. */
   tookPart(): Promise<void>
-  learn(news: TrustUpdate): void
+  learn(update: TrustUpdate): void
   /** Receives the cluster's level, at startup and on changes, so that older releases refuse the directory. */
   levelIs(level: number): void
   /** Called when the tables list another node. */
@@ -58,7 +58,7 @@ export interface ManagerPartDeps {
   readonly duplicates: NonNullable<ManagerOptions['duplicates']>
   leaderChanged(leader: string | undefined, term: number): void
   /** Called if the leader knows this node although this manager sees no leader. */
-  unheard(): void
+  onLeaderUnseen(): void
   readonly requestDial: DialRequester
   readonly callTask: TaskCaller
   readonly bulk: Bulk
@@ -193,7 +193,7 @@ export class ManagerPart {
   }
 
   async #begin(): Promise<void> {
-    const { pool, startupWatch, clock, self, tookPart, unheard } = this.#deps
+    const { pool, startupWatch, clock, self, tookPart, onLeaderUnseen } = this.#deps
     const { node } = self()
     const waiting = new AbortController()
     void ownRecordGone({
@@ -203,7 +203,7 @@ export class ManagerPart {
       signal: anySignal([waiting.signal, this.#stopping.signal]),
       pool,
       forward: managerCalls(pool, clock).forward,
-      known: unheard,
+      known: onLeaderUnseen,
     }).then((error) => error && startupWatch.fail(error))
     try {
       await startupWatch.waitFor('a leader is known', this.#leaderKnown())

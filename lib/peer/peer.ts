@@ -41,7 +41,7 @@ import { type Part, Parts, startFailure } from './parts.js'
 import { withOwnLogs } from './rpc/own-logs.js'
 import { raftMetricsOf } from './status/raft-metrics.js'
 import { workerStatus } from './status/worker-status.js'
-import { whenDeserted } from './stopping/cluster-stop.js'
+import { whenQuorumGone } from './stopping/cluster-stop.js'
 import { hasDownMarker } from './stopping/down-marker.js'
 import { drainNode } from './stopping/drain-node.js'
 import { handOverEarly } from './stopping/hand-over-early.js'
@@ -128,7 +128,7 @@ class RunningPeer extends ClusterMembers implements Peer {
   readonly #state: PeerState
   readonly #events = new AppEvents()
   /** Aborts during a stop, once too few managers remain to commit anything. */
-  readonly #deserted = new AbortController()
+  readonly #quorumGone = new AbortController()
   readonly #ended: Deferred<unknown> = deferred<unknown>()
   readonly #gate: ApiGate
   /** Makes the calls of this process, through the API gate. */
@@ -254,7 +254,7 @@ class RunningPeer extends ClusterMembers implements Peer {
         stop: () =>
           state.agent?.stop({
             drain: (this.#keepsContainers ?? state.options.keepTasks) ? 'keep-containers' : 'stop-tasks',
-            unheard: this.#deserted.signal,
+            quorumGone: this.#quorumGone.signal,
           }),
       },
       // Also stops trust and certificate renewal, so that no role change begins while the parts above stop.
@@ -427,11 +427,11 @@ class RunningPeer extends ClusterMembers implements Peer {
   /** Keeps no container. With `live-restore` the engine does not stop them, so they would never get their own stop signal. */
   async #stopWithHost(timeoutMs: number): Promise<void> {
     const { clock, options, agent } = this.#state
-    const [node, caller, deserted] = [this.id, this.#caller, this.#deserted.signal]
+    const [node, caller, quorumGone] = [this.id, this.#caller, this.#quorumGone.signal]
     const unfollow = this.#followDesertion()
     agent?.announceShutdown()
     const outcome = await drainForShutdown(
-      { node, caller, clock, random: systemRandom, logger: options.logger, deserted },
+      { node, caller, clock, random: systemRandom, logger: options.logger, quorumGone },
       timeoutMs,
     )
     unfollow?.()
@@ -524,7 +524,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     const resigned = failure === undefined && this.#state.manager?.resign() ? this.#state.agent?.session : undefined
     this.#holders.finishWork(timeoutMs, cronRunsMs)
     await this.#undraining?.stop()
-    const { signal: deserted } = this.#deserted
+    const { signal: quorumGone } = this.#quorumGone
     const unfollow = this.#followDesertion()
     if (drain) {
       const [node, nodes] = [this.id, this.#nodesAsSelf]
@@ -536,17 +536,17 @@ class RunningPeer extends ClusterMembers implements Peer {
         logger: this.#state.options.logger,
         timeoutMs,
         draining,
-        deserted,
+        quorumGone,
       })
     }
     if (this.#isUnableToWrite) await this.#state.ingress?.keepProxy()
     this.#state.ingress?.announceStop(Math.max(0, untilMs - this.#state.clock.now()))
     // Locks and duties are handed over first, while this peer can still make calls.
-    await this.#holders.stop(deserted)
-    if (failure === undefined) await this.#state.usableManager?.offers.machineHub.close(deserted)
+    await this.#holders.stop(quorumGone)
+    if (failure === undefined) await this.#state.usableManager?.offers.machineHub.close(quorumGone)
     this.#state.agent?.announceStop()
     if (failure === undefined && (this.#holders.hasLeaderWork || resigned !== undefined))
-      await handOverEarly(this.#state.manager, this.#state.agent, this.#state.clock, deserted, resigned)
+      await handOverEarly(this.#state.manager, this.#state.agent, this.#state.clock, quorumGone, resigned)
     if (this.#isUnableToWrite) await this.#state.gossip?.reportDiskError(messageOf(failure))
     this.#state.stopping.abort()
     if (this.#onAbort !== undefined) this.#state.options.signal?.removeEventListener('abort', this.#onAbort)
@@ -562,7 +562,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     if (membership === undefined) return undefined
     const voters = (): readonly string[] | undefined => this.#state.usableManager?.voters()
     const managers = (): readonly string[] => this.#state.managerAddresses().map((each) => each.node)
-    return whenDeserted({ membership, voters, managers }, () => this.#deserted.abort())
+    return whenQuorumGone({ membership, voters, managers }, () => this.#quorumGone.abort())
   }
 
   /** The notice spreads while Raft stops, so managers that stop together do not hand leadership to each other. */

@@ -33,8 +33,8 @@ export function describeQueuePosition({ own, ahead, aheadCount, largest }: Queue
   const position = ahead.length === 0 ? 'it is first in line' : `it waits behind ${[...new Set(names)].join(', ')}${more}`
   const holder =
     seesAll && largest.namespace !== own.namespace ? `, and ${largest.namespace} holds ${percent(largest.share)}` : ''
-  const standing = `namespace ${own.namespace} holds ${percent(own.share)} of the cluster at weight ${own.weight}${holder}`
-  return `${position}, with priority ${own.priority}; ${standing}; no task is stopped for it, and smaller tasks that fit go first`
+  const shareText = `namespace ${own.namespace} holds ${percent(own.share)} of the cluster at weight ${own.weight}${holder}`
+  return `${position}, with priority ${own.priority}; ${shareText}; no task is stopped for it, and smaller tasks that fit go first`
 }
 
 function causeOf(other: Waiter, own: Waiter): string {

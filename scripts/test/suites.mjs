@@ -201,7 +201,7 @@ const simulations = [
   'overlay/gossip/large',
   'overlay/swim/attack',
   'overlay/swim/field-',
-  'overlay/swim/news',
+  'overlay/swim/dissemination',
   'overlay/swim/storms',
   'overlay/swim/swim-runner',
   'overlay/swim/sync-budget',

@@ -47,7 +47,7 @@ export class Founder {
   #request(address: string, question: Question<Cluster>): void {
     const [host, { sim }, id, call] = [this.#host, this.#host, Number(address), `${question.type} ${address}`]
     if (id === host.id) {
-      this.handleRequest(question, (response) => this.#heard(host, response))
+      this.handleRequest(question, (response) => this.#onResponse(host, response))
       return
     }
     if (sim.now < (this.#calls.get(call) ?? 0)) return
@@ -64,16 +64,16 @@ export class Founder {
         sim.send(to, host.id, () => {
           if (sim.now > deadlineMs) return
           this.#calls.delete(call)
-          this.#heard(to, response)
+          this.#onResponse(to, response)
         })
       if (to.replica === undefined) to.founder?.handleRequest(question, reply)
       else reply({ type: 'decided', value: to.replica.cluster })
     })
   }
 
-  #heard(from: Instance, response: PaxosResponse<Cluster>): void {
+  #onResponse(from: Instance, response: PaxosResponse<Cluster>): void {
     this.#probes.saw(`${from.id}`, response.type === 'decided' ? 'member' : 'founder', from.sim.now)
-    this.#carryOut(this.#core.heard(attendeeOf(from), response, from.sim.now))
+    this.#carryOut(this.#core.onResponse(attendeeOf(from), response, from.sim.now))
   }
 
   #carryOut({ memory, request, make, outcome }: Effects<Cluster>): void {

@@ -129,7 +129,7 @@ export class Replica {
   }
 
   receive(message: Message): void {
-    this.#contacts.heard(message.from, this.#host.sim.now)
+    this.#contacts.recordContact(message.from, this.#host.sim.now)
     this.#drive(() => this.#node.step(message))
   }
 

@@ -14,7 +14,7 @@ import { resolveSwimOptions, suspicionBounds } from '../../lib/overlay/swim/inde
 import type { Peace } from '../lab/sim/overlay/index.js'
 
 const short: Wanted = { form: 'short', targets: new Set(), sizes: new Set(), seeds: undefined }
-const calm: Peace = { falseDead: 0, suspicions: 0, nodeHours: 1, packetsPerSecond: 2, bytesPerSecond: 200, cpuMsPerSecond: 0.1 }
+const steady: Peace = { falseDead: 0, suspicions: 0, nodeHours: 1, packetsPerSecond: 2, bytesPerSecond: 200, cpuMsPerSecond: 0.1 }
 
 const kindsOf = (target: string): Kind[] => peacefulKinds().filter(({ targets }) => targets.includes(target))
 
@@ -50,19 +50,19 @@ t.test('explicit seeds apply to every figure, and explicit sizes run even if the
 })
 
 t.test('false deaths are summed over seeds, and a single one in a thousand hours misses the bar', async (t) => {
-  const runs = [calm, { ...calm, falseDead: 1, nodeHours: 999 }, calm]
+  const runs = [steady, { ...steady, falseDead: 1, nodeHours: 999 }, steady]
   for (const target of ['T8', 'T9', 'T10'])
     for (const kind of kindsOf(target)) {
       const [row] = kind.rows(runs, 'three seeds')
       t.equal(row?.ok, false, target)
       t.ok((row?.skein ?? 0) > 0)
-      t.equal(kind.rows([calm, calm], 'two seeds')[0]?.ok, true)
+      t.equal(kind.rows([steady, steady], 'two seeds')[0]?.ok, true)
     }
 })
 
 t.test('packets, bytes and processor time are the median of the seeds', async (t) => {
   const runs = [2, 2.5, 40].map((factor): Peace => {
-    return { ...calm, packetsPerSecond: factor, bytesPerSecond: 100 * factor, cpuMsPerSecond: factor }
+    return { ...steady, packetsPerSecond: factor, bytesPerSecond: 100 * factor, cpuMsPerSecond: factor }
   })
   for (const kind of kindsOf('T12'))
     t.strictSame(

@@ -59,9 +59,9 @@ export async function readOwnTables(): Promise<OwnTables | undefined> {
 export function differences(tables: ReadonlyMap<string, OwnTables>): readonly string[] {
   const kinds = new Set([...tables.values()].flatMap(({ rows }) => Object.keys(rows)))
   return [...kinds].flatMap((kind) => {
-    const told = [...tables].map(([name, { rows }]) => [name, rows[kind] ?? 'none'] as const)
-    return new Set(told.map(([, summary]) => summary)).size === 1
+    const reported = [...tables].map(([name, { rows }]) => [name, rows[kind] ?? 'none'] as const)
+    return new Set(reported.map(([, summary]) => summary)).size === 1
       ? []
-      : [`${kind}: ${told.map((each) => each.join(' has ')).join('; ')}`]
+      : [`${kind}: ${reported.map((each) => each.join(' has ')).join('; ')}`]
   })
 }

@@ -236,8 +236,8 @@ class Run {
     const { machines } = this.#parts
     const endMs = performance.now() + settleMs
     for (;;) {
-      const told = await Promise.all(machines.all.map(async (each) => [each.name, await machines.tables(each)] as const))
-      const tables = new Map(told.flatMap(([name, own]): [string, OwnTables][] => (own === undefined ? [] : [[name, own]])))
+      const reported = await Promise.all(machines.all.map(async (each) => [each.name, await machines.tables(each)] as const))
+      const tables = new Map(reported.flatMap(([name, own]): [string, OwnTables][] => (own === undefined ? [] : [[name, own]])))
       const indexes = [...tables.values()].map(({ appliedIndex }) => appliedIndex)
       if (tables.size === machinesCount && new Set(indexes).size === 1) return differences(tables)
       if (performance.now() > endMs) return [`the managers did not come to the same entry: ${indexes.join(', ')}`]

@@ -56,14 +56,14 @@ t.test('an interrupted demo stops at once and cleans up', { timeout: 180_000 }, 
   })
   let out = ''
   let output = ''
-  let told = false // a second signal would end it at once
+  let signalled = false // a second signal would end it at once
   child.stdout.on('data', (part) => {
     out += part
   })
   child.stderr.on('data', (part) => {
     output += part
-    if (output.includes('bootstrapped') && !told) {
-      told = true
+    if (output.includes('bootstrapped') && !signalled) {
+      signalled = true
       child.kill('SIGINT')
     }
   })

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { execPath } from 'node:process'
 import t from 'tap'
-import { foundCluster } from '../../lib/frontends/cli/demo/story.js'
+import { foundCluster } from '../../lib/frontends/cli/demo/scenario.js'
 import { type Cluster, connect } from '../../lib/index.js'
 import { planRaftDirRecovery, recoverRaftDir } from '../../lib/peer/offline/raft-recovery.js'
 import { openFleet } from '../support/fleet.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { clientUrl } from '../../lib/frontends/cli/demo/observe.js'
-import { foundCluster } from '../../lib/frontends/cli/demo/story.js'
+import { foundCluster } from '../../lib/frontends/cli/demo/scenario.js'
 import { connect } from '../../lib/index.js'
 import { openFleet } from '../support/fleet.js'
 import { eventually } from './support.js'

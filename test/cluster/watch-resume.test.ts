@@ -57,13 +57,13 @@ t.test('a watch neither loses nor repeats changes when its link breaks in the mi
   })
   await eventually('they are made', async () => (await peer.tasks.list()).items.length === replicas)
   await peer.kv.put('end', '')
-  const told: string[] = []
+  const reported: string[] = []
   for await (const change of { [Symbol.asyncIterator]: () => updates }) {
     if (change.type === 'mark') continue
     if (change.type !== 'set' || change.kind === 'kv') break
-    told.push(change.object.id)
+    reported.push(change.object.id)
   }
   t.equal(between.cuts(), 1)
-  t.equal(told.length, replicas)
-  t.equal(new Set(told).size, replicas)
+  t.equal(reported.length, replicas)
+  t.equal(new Set(reported).size, replicas)
 })

@@ -22,7 +22,7 @@ export interface Difference {
   readonly key?: string
 }
 
-interface Surroundings {
+interface CompareContext {
   readonly project: string
   readonly all: readonly Compared[]
   readonly host: Machine
@@ -32,7 +32,7 @@ interface Surroundings {
 /** These apps ask the engine for their own container. */
 const neededNames = ['nextcloud-aio-mastercontainer']
 
-export async function* differencesOf({ file, theirs, ours }: Compared, around: Surroundings): AsyncGenerator<Difference> {
+export async function* differencesOf({ file, theirs, ours }: Compared, around: CompareContext): AsyncGenerator<Difference> {
   if (theirs === undefined) throw new Error(`Compose has created no container of ${file.image}`)
   if (oneTimeWords.some((word) => theirs.Args.join().includes(word))) return
   if (!ours?.State.Running) return yield { text: 'does not run' }
@@ -51,7 +51,7 @@ export async function* differencesOf({ file, theirs, ours }: Compared, around: S
   yield* ofData(file, ours, around)
 }
 
-async function* ofTraffic(file: ComposeService, ours: Container, { project, all, host, outsider }: Surroundings) {
+async function* ofTraffic(file: ComposeService, ours: Container, { project, all, host, outsider }: CompareContext) {
   const request = (address: string) => `/bin/busybox timeout 20 /bin/busybox wget -qO- http://${address}/cgi-bin/who`
   for (const other of all) {
     if (!other.ours?.State.Running || !Object.keys(other.file.networks ?? {}).some((name) => name in (file.networks ?? {})))
@@ -68,7 +68,7 @@ async function* ofTraffic(file: ComposeService, ours: Container, { project, all,
   else if (!isLocal && !seen.endsWith(` ${outsider.address}`)) yield { text: "does not see the client's address" }
 }
 
-async function* ofData(file: ComposeService, ours: Container, { all, host }: Surroundings) {
+async function* ofData(file: ComposeService, ours: Container, { all, host }: CompareContext) {
   for (const { type, source, target, read_only: isReadOnly } of file.volumes ?? []) {
     if (isReadOnly || source === undefined || (await shell(host, `echo >${target}/${ours.Id} && echo written`, ours)) === '')
       continue

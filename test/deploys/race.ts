@@ -73,17 +73,17 @@ function start(site: DeploySite, name: string, versions: Versions, { isLast, con
       if (writesLeft < 0) await forever
       if (isWrite) await site.sleep(random() < 0.02 ? 12_000 : 200 * random() ** 3)
       if (method === 'builds.read') await site.sleep(6_000 * random())
-      if (isWrite) site.tell(`${name}: ${method}`)
+      if (isWrite) site.record(`${name}: ${method}`)
     },
     random() < 0.3 ? 6 : undefined,
     (method) => method === 'releases.enter' && begun.resolve(),
   )
-  site.tell(`${name}: ${JSON.stringify({ ...versions, ...o })}`)
+  site.record(`${name}: ${JSON.stringify({ ...versions, ...o })}`)
   const ended = stacks.deploy(fileOf(versions), { ...o, ...(confirms && yes) }).then(
     (): Ending => 'succeeded',
     (error: unknown): Ending => {
       if (!(error instanceof SkeinError)) throw error
-      site.tell(`${name}: ${error.message}`)
+      site.record(`${name}: ${error.message}`)
       return isOvertaken(error) ? 'overtaken' : 'failed'
     },
   )

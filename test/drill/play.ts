@@ -13,25 +13,25 @@ import { found, restore, upgrade } from './operator/renewals.js'
 import { upgradeBuild } from './operator/restarts.js'
 import type { Site } from './site/site.js'
 import { type Action, formatStep, type HostName, hostAfter, isFault, isRenewal, type Step, secondsBeforeRejoin } from './steps.js'
-import { BrokenPromise, type Story } from './story.js'
+import { BrokenPromise, type Transcript } from './transcript.js'
 
 export class Year {
   /** The steps that have begun. */
   readonly played: Step[] = []
   readonly checker: DrillChecker
   readonly #site: Site
-  readonly #story: Story
+  readonly #transcript: Transcript
   /** The number of reports when the shop was first calm after the last fault. */
   #reportsAfterFaults: number | undefined
 
   readonly #builds: boolean
 
   /** @param builds The cluster builds the app, unless the year begins on the previous release. */
-  constructor(site: Site, story: Story, { builds }: { readonly builds: boolean }) {
+  constructor(site: Site, transcript: Transcript, { builds }: { readonly builds: boolean }) {
     this.#builds = builds
     this.#site = site
-    this.#story = story
-    this.checker = new DrillChecker(site.hosts, story)
+    this.#transcript = transcript
+    this.checker = new DrillChecker(site.hosts, transcript)
   }
 
   /** No step begins after `forMs`. Rejects with the first promise that breaks. */
@@ -53,11 +53,11 @@ export class Year {
 
   async #open(first: Action['kind'] | undefined): Promise<Operator> {
     const isOnPreviousRelease = first === 'upgrade'
-    const [site, story] = [this.#site, this.#story]
-    story.tell('the shop opens')
+    const [site, transcript] = [this.#site, this.#transcript]
+    transcript.record('the shop opens')
     const images = await site.open()
     const pushed = this.#builds && !isOnPreviousRelease ? undefined : await images.release('v0', 'good')
-    const operator = new Operator({ site, story, images, checker: this.checker }, pushed)
+    const operator = new Operator({ site, transcript, images, checker: this.checker }, pushed)
     for (const host of site.hosts) host.release = isOnPreviousRelease ? 'previous' : 'current'
     for (const host of site.hosts) host.keepsTasks = host.name === 'h2' || first === 'upgrade-build'
     await found(operator)
@@ -66,11 +66,11 @@ export class Year {
   }
 
   #calmScene(operator: Operator): Scene {
-    return { isTroubled: false, losesDisk: false, quietHosts: this.#site.hosts, hostOf: () => operator.desk }
+    return { hasFault: false, losesDisk: false, quietHosts: this.#site.hosts, hostOf: () => operator.desk }
   }
 
   async #playStep(operator: Operator, step: Step): Promise<void> {
-    this.#story.tell(`step ${this.played.push(step)}: ${formatStep(step)}`)
+    this.#transcript.record(`step ${this.played.push(step)}: ${formatStep(step)}`)
     const { action, meanwhile } = step
     const actions = meanwhile === undefined ? [action] : [action, meanwhile.action]
     const scene = await this.#setScene(operator, actions)
@@ -86,7 +86,7 @@ export class Year {
     // Two destroyed disks may have held both copies of an image. The operator builds one to run, and one to roll back to.
     for (let left = operator.builds && operator.rejoinAfterMs > 0 ? 2 : 0; left > 0; left--)
       await playChange(operator, { kind: 'deploy', version: 'good' }, this.#calmScene(operator))
-    if (scene.isTroubled || action.kind === 'drain' || isRenewal(action)) this.#reportsAfterFaults = undefined
+    if (scene.hasFault || action.kind === 'drain' || isRenewal(action)) this.#reportsAfterFaults = undefined
     await this.#settle(operator)
     await findLine()
   }
@@ -102,9 +102,9 @@ export class Year {
     const faults = actions.filter(isFault)
     const quietHosts = hosts.filter((host) => !faults.some((fault) => 'host' in fault && hostOf(fault.host) === host))
     operator.desk = quietHosts[this.played.length % quietHosts.length] ?? operator.desk
-    this.#story.tell(`  ${roles.leader} leads, db is on ${order}, cache is on ${cart}`)
+    this.#transcript.record(`  ${roles.leader} leads, db is on ${order}, cache is on ${cart}`)
     const losesDisk = faults.some(({ kind }) => kind === 'reinstall')
-    return { isTroubled: faults.length > 0, isOverlapped: actions.length > 1, losesDisk, quietHosts, hostOf }
+    return { hasFault: faults.length > 0, isOverlapped: actions.length > 1, losesDisk, quietHosts, hostOf }
   }
 
   /** Waits until exactly the wanted containers run and every client is served, and then audits the data. */
@@ -137,7 +137,7 @@ export class Year {
 
   async #close(operator: Operator): Promise<void> {
     const { hosts } = this.#site
-    this.#story.tell('the shop closes')
+    this.#transcript.record('the shop closes')
     await this.checker.data.audit()
     const { code } = await operator.probe(['stack', 'rm', 'shop'])
     if (code !== 0) throw new BrokenPromise('rest', `stack rm exited ${code}`)

@@ -14,7 +14,7 @@ import { Year } from './play.js'
 import { logDir, Site } from './site/site.js'
 import { previousRelease, projectDir } from './site/software.js'
 import { formatStep, type Step } from './steps.js'
-import { BrokenPromise, Story } from './story.js'
+import { BrokenPromise, Transcript } from './transcript.js'
 import { drawYear } from './year.js'
 
 /** Why this machine cannot play the drill, or undefined if it can. */
@@ -29,9 +29,9 @@ export async function playReal(args: DrillArguments): Promise<boolean> {
   // Before the lab, which has no route to Debian's mirror.
   execFileSync(join(projectDir, 'scripts', 'unpack-engine.sh'), [engineDir], { stdio: 'inherit' })
   const site = new Site({ lab: isolate(), engineDir, archive, asRoot })
-  const story = new Story(console.log)
-  const year = new Year(site, story, { builds: !args.isPushed && archive === undefined })
-  story.tell(steps === undefined ? `seed ${seed}, ${minutes} minutes` : `${steps.length} given steps`)
+  const transcript = new Transcript(console.log)
+  const year = new Year(site, transcript, { builds: !args.isPushed && archive === undefined })
+  transcript.record(steps === undefined ? `seed ${seed}, ${minutes} minutes` : `${steps.length} given steps`)
   const failure = await year.play(steps?.values() ?? playable(seed), steps ? Infinity : minutes * 60_000).then(
     () => undefined,
     (error: Error) => error,
@@ -43,13 +43,13 @@ export async function playReal(args: DrillArguments): Promise<boolean> {
     failure instanceof BrokenPromise
       ? `BROKEN PROMISE, ${failure.promise}: ${failure.message}`
       : failure && `THE DRILL FAILED: ${failure.stack}`
-  story.tell([...reportOf(year.checker)].join('\n'))
-  story.tell(result ?? `all promises held: ${summary}`)
+  transcript.record([...reportOf(year.checker)].join('\n'))
+  transcript.record(result ?? `all promises held: ${summary}`)
   const replay = `npm run drill -- ${flagsOf(args)}--steps '${year.played.map(formatStep).join('; ')}'`
-  if (failure !== undefined) story.tell(`replay: ${replay}`)
-  story.end()
+  if (failure !== undefined) transcript.record(`replay: ${replay}`)
+  transcript.end()
   const out = args.out ?? (failure && mkdtempSync(join(tmpdir(), 'skein-drill-')))
-  if (out !== undefined) await keepLogs(site, story, out)
+  if (out !== undefined) await keepLogs(site, transcript, out)
   return failure === undefined
 }
 
@@ -71,9 +71,9 @@ function flagsOf({ release, asRoot, isPushed }: DrillArguments): string {
 const inquiry = `for words in 'node ls' 'service ls' 'task ls' 'volume ls' 'volume transfers' 'image ls' events; do echo "$ skein $words"; skein $words --wide --timeout 5s; done
 for id in $(timeout 5 docker ps -aq); do docker inspect -f '== {{.Name}} {{.State.Status}}' $id; docker logs -t --tail 60 $id; done`
 
-async function keepLogs({ hosts }: Site, story: Story, out: string): Promise<void> {
+async function keepLogs({ hosts }: Site, transcript: Transcript, out: string): Promise<void> {
   cpSync(logDir, out, { recursive: true })
-  writeFileSync(join(out, 'story.txt'), `${story.lines.join('\n')}\n`)
+  writeFileSync(join(out, 'story.txt'), `${transcript.lines.join('\n')}\n`)
   await Promise.all(
     hosts.map(async (host) => {
       const { stdout, stderr } = await host.run(['sh', '-c', `exec 2>&1; ${inquiry}`])

@@ -5,7 +5,7 @@ import type { DrillArguments } from './arguments.js'
 import { type DrillException, exceptions } from './exceptions.js'
 import { shrink, simulate } from './simulated/index.js'
 import { formatStep } from './steps.js'
-import { secondsOf } from './story.js'
+import { secondsOf } from './transcript.js'
 
 const progressEvery = 100
 

@@ -11,7 +11,7 @@ export function* drawYear(seed: number): Generator<Step, never> {
   for (;;) {
     const share = dice.below(100)
     if (share < 4) yield { action: { kind: 'restore' } }
-    else if (share < 10) yield troubledMove(dice)
+    else if (share < 10) yield moveWithFault(dice)
     else if (share < 13) yield { action: { kind: 'upgrade-build' } }
     else if (share < 40) yield { action: change() }
     else if (share < 58) yield { action: fault() }
@@ -20,7 +20,7 @@ export function* drawYear(seed: number): Generator<Step, never> {
 }
 
 /** A move that loses its source, its target or the leader. */
-function troubledMove(dice: Dice): Step {
+function moveWithFault(dice: Dice): Step {
   const service = dice.pick(['db', 'db', 'cache'])
   const [host, seconds] = [dice.pick([service, 'receiver', 'leader']), outage(dice)]
   const kind = dice.pick(['power-cut', 'power-cut', 'cut-cable', 'reinstall'])

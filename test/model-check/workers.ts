@@ -55,6 +55,6 @@ export function silenceOf(s: State): Silence {
   }
   return Object.assign((node: string) => nowMs - (environment.electedAtMs ?? environment.lost[node] ?? nowMs), {
     reports,
-    isUnheard: () => isNew,
+    isUnreported: () => isNew,
   })
 }

@@ -70,7 +70,7 @@ async function playToRest(sim: PairSimulation, work: () => Promise<unknown>): Pr
   const { checker, ledger, visitors } = sim
   await checkEnding(sim, work)
   const settled = await checkSettling(sim)
-  sim.tell(settled.waitsFor === undefined ? 'REST' : `WAITS for a ${settled.waitsFor}`)
+  sim.record(settled.waitsFor === undefined ? 'REST' : `WAITS for a ${settled.waitsFor}`)
   if (settled.waitsFor === undefined) {
     checker.progress.rests(settled.service)
     ledger.rests()
@@ -96,7 +96,7 @@ async function finish(sim: PairSimulation, { service, waitsFor }: Settled): Prom
 /** Plays each step during the step before it. Visitors come during the last step. */
 async function playWithin(sim: PairSimulation, [name, ...inner]: readonly StepName[], lagMsMax: number): Promise<void> {
   if (name === undefined) return await sim.visitors.sendGroup()
-  sim.tell(`STEP ${name}`)
+  sim.record(`STEP ${name}`)
   let played = Promise.resolve()
   await steps[name].play(sim, () => {
     played = sim.sleep(lagMsMax * sim.time.random() ** 2).then(() => playWithin(sim, inner, lagMsMax))

@@ -170,8 +170,8 @@ t.test('Lifeguard §IV-C: a ping to a suspect includes the suspicion', async (t)
   one.receive(2, { type: 'gossip' }, [
     { ...alive(3), state: 'suspect', accusations: [{ by: nodeId(2), saw: 'silent' }], profile: undefined },
   ])
-  const told = of(one.pass(3000), 'ping').filter(({ to }) => to === nodeId(3))
-  t.ok(told.length > 0 && told.every(({ records }) => records.some(({ id, state }) => id === nodeId(3) && state !== 'alive')))
+  const sent = of(one.pass(3000), 'ping').filter(({ to }) => to === nodeId(3))
+  t.ok(sent.length > 0 && sent.every(({ records }) => records.some(({ id, state }) => id === nodeId(3) && state !== 'alive')))
   const response = one.receive(3, { type: 'ping', seq: 1, digest: one.core.digest })
   t.match(of(response, 'ack')[0]?.records[0], { id: nodeId(3) }, 'and so does who answers it')
 })

@@ -9,7 +9,7 @@ t.test('an exception in a listener becomes a process warning with its stack', as
     throw new Error('app bug')
   })
   const warned = once(process, 'warning')
-  events.tell('leader', { leader: 'a', term: 1 })
+  events.notify('leader', { leader: 'a', term: 1 })
   const [warning] = (await warned) as [Error & { detail: string }]
   t.equal(warning.message, "a listener for 'leader' threw: app bug")
   t.match(warning.detail, /app-events\.test/)

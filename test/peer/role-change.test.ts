@@ -84,11 +84,11 @@ class Disk {
       },
     }
     const roles = new RoleChange(deps as unknown as RoleChangeDeps)
-    const isTold = (): boolean =>
+    const isReported = (): boolean =>
       presented !== this.identity.role || presented !== response.role || this.identity.raftId !== response.raftId
     try {
       await roles.begin()
-      if (isTold()) await roles.renewed({} as KeyPair, { ...response, was: presented } as unknown as RenewResponse)
+      if (isReported()) await roles.renewed({} as KeyPair, { ...response, was: presented } as unknown as RenewResponse)
     } catch (error) {
       failed ??= error
     }

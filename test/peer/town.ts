@@ -62,7 +62,7 @@ export class Town {
     this.datagrams = beside?.datagrams ?? new MemoryDatagrams()
     this.#isBeside = beside !== undefined
     if (!this.#isBeside)
-      this.datagrams.fate = (from, to, bytes) => {
+      this.datagrams.delivery = (from, to, bytes) => {
         const [a, b] = [parseAddress(from).host, parseAddress(to).host]
         const isLost = this.filtered.has(a) || this.filtered.has(b) || this.switchboard.isCut(a, b)
         return isLost ? [] : [bytes]
@@ -71,35 +71,35 @@ export class Town {
   }
 
   /** Adds a peer. A worker links to the first peer, if there is one; managers link to each other. */
-  async add(wishes: ResidentOptions = {}): Promise<Resident> {
+  async add(overrides: ResidentOptions = {}): Promise<Resident> {
     const number = this.residents.length
     const {
       role = number === 0 ? 'manager' : 'worker',
       datagrams = 'on',
       name = `${this.#isBeside ? 'q' : 'p'}${number}`,
       epoch = 1,
-    } = wishes
-    const node = wishes.node ?? makeId(ids)
+    } = overrides
+    const node = overrides.node ?? makeId(ids)
     const issuer = this.#isBeside ? stranger : authority
     const host = makeHost({ role, node, credentials: issuer.credentials(role, node) })
     const options = { clock: this.clock, random: seededRandom(1000 + number), transport: this.switchboard.host(name) }
-    const pool = await LinkPool.listen(host, { ...options, listen: wishes.listen ?? `${name}:0` })
-    if (wishes.lateMs !== undefined) await this.pass(wishes.lateMs)
+    const pool = await LinkPool.listen(host, { ...options, listen: overrides.listen ?? `${name}:0` })
+    if (overrides.lateMs !== undefined) await this.pass(overrides.lateMs)
     const warnings: string[] = []
     const logger = { ...silentLogger, warn: (_detail: object, message: string) => warnings.push(message) }
-    const knows: { keyring: Keyring } = { keyring: wishes.keyring ?? firstRing }
+    const knows: { keyring: Keyring } = { keyring: overrides.keyring ?? firstRing }
     const sealing = { node, cluster: this.#isBeside ? 'otherother00' : cluster, epoch, keyring: () => knows.keyring }
     const lane = datagrams === 'on' ? new DatagramLane(this.datagrams.bind(pool.address), sealing) : undefined
     const membership = await PeerMembership.open({
       ...options,
       node,
       epoch,
-      address: wishes.address ?? pool.address,
+      address: overrides.address ?? pool.address,
       pool,
       datagrams: lane,
       triage: this.#triage(name, host.credentials),
       logger,
-      file: wishes.file,
+      file: overrides.file,
     })
     membership.start()
     const resident: Resident = Object.assign(knows, { name, node, role, pool, lane, membership, warnings })
@@ -114,8 +114,8 @@ export class Town {
     return all.every(({ membership }) => all.every(({ node }) => membership.member(node)?.state === 'alive'))
   }
 
-  async form(count: number, wishes: ResidentOptions = {}): Promise<void> {
-    for (let number = 0; number < count; number++) await this.add(wishes)
+  async form(count: number, overrides: ResidentOptions = {}): Promise<void> {
+    for (let number = 0; number < count; number++) await this.add(overrides)
     await this.until(() => this.isOne(), 20_000)
   }
 

@@ -17,7 +17,7 @@ export type LeasePeerRequest =
   /** Blocks the event loop, which delays later messages. */
   | { readonly type: 'stall'; readonly stallMs: number }
 
-export type Tell =
+export type ChildMessage =
   | { readonly type: 'frame'; readonly to: number; readonly frame: string }
   | { readonly type: 'role'; readonly leader: number; readonly term: number; readonly isLeader: boolean }
   | {
@@ -43,7 +43,7 @@ function dreamingClock(): Clock {
 }
 
 const [id, ids, clockName] = [Number(process.argv[2]), (process.argv[3] ?? '').split(',').map(Number), process.argv[4]]
-const tell = (message: Tell): void => void process.send?.(message)
+const sendToParent = (message: ChildMessage): void => void process.send?.(message)
 const machine = new SumMachine()
 const raft = await Raft.open({
   id,
@@ -57,7 +57,7 @@ const raft = await Raft.open({
   ...(clockName === 'dreaming' ? { clock: dreamingClock() } : {}),
   transport: {
     send: (to, frame) => {
-      tell({ type: 'frame', to, frame: Buffer.from(frame).toString('base64') })
+      sendToParent({ type: 'frame', to, frame: Buffer.from(frame).toString('base64') })
       return true
     },
     sendSnapshotPiece: async () => {
@@ -66,7 +66,8 @@ const raft = await Raft.open({
   },
 })
 raft.observe((event) => {
-  if (event.type === 'role') tell({ type: 'role', leader: event.leader, term: event.term, isLeader: event.role === 'leader' })
+  if (event.type === 'role')
+    sendToParent({ type: 'role', leader: event.leader, term: event.term, isLeader: event.role === 'leader' })
 })
 
 async function respond(requestId: number, work: Promise<number>): Promise<void> {
@@ -74,7 +75,7 @@ async function respond(requestId: number, work: Promise<number>): Promise<void> 
     (value) => ({ value }),
     (error: unknown) => ({ code: error instanceof SkeinError ? error.code : String(error) }),
   )
-  tell({ type: 'answer', requestId, ...outcome, term: raft.status().term, readsByLease: raft.metrics().readsByLease })
+  sendToParent({ type: 'answer', requestId, ...outcome, term: raft.status().term, readsByLease: raft.metrics().readsByLease })
 }
 
 process.on('message', (message: LeasePeerRequest) => {

@@ -3,10 +3,10 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
-import type { LeasePeerRequest, Tell } from './lease-peer.js'
+import type { ChildMessage, LeasePeerRequest } from './lease-peer.js'
 
-export type PeerResponse = Extract<Tell, { type: 'answer' }>
-type Role = Extract<Tell, { type: 'role' }>
+export type PeerResponse = Extract<ChildMessage, { type: 'answer' }>
+type Role = Extract<ChildMessage, { type: 'role' }>
 type RequestWithoutId = LeasePeerRequest extends infer One
   ? One extends { requestId: number }
     ? Omit<One, 'requestId'>
@@ -29,7 +29,7 @@ export class Processes {
     for (const id of ids) {
       const child = fork(program, [String(id), ids.join(), clockName])
       this.#children.set(id, child)
-      child.on('message', (message: Tell) => this.#heard(id, message))
+      child.on('message', (message: ChildMessage) => this.#onMessage(id, message))
     }
     t.teardown(() => this.#end())
   }
@@ -78,7 +78,7 @@ export class Processes {
     }
   }
 
-  #heard(id: number, message: Tell): void {
+  #onMessage(id: number, message: ChildMessage): void {
     if (message.type === 'frame') {
       if (!this.#cut.has(id) && !this.#cut.has(message.to)) this.send(message.to, { ...message, from: id })
     } else if (message.type === 'answer') this.#responses.get(message.requestId)?.(message)

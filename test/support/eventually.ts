@@ -2,14 +2,14 @@ import type { Clock } from '../../lib/base/clock.js'
 import { pause } from '../../lib/base/pause.js'
 
 /** A timeout that is generous even on a busy machine. */
-export const patienceMs = 60_000
+export const testTimeoutMs = 60_000
 
 /** Returns a function that polls until its condition holds. It throws after a minute of `clock`, with the last error or answer. */
 export function eventuallyBy(clock: Clock) {
   return async <T>(what: string, check: () => Promise<T>): Promise<NonNullable<T>> => {
     const beganMs = clock.now()
     let last: unknown
-    while (clock.now() < beganMs + patienceMs) {
+    while (clock.now() < beganMs + testTimeoutMs) {
       try {
         const result = await check()
         if (result) return result
@@ -20,6 +20,6 @@ export function eventuallyBy(clock: Clock) {
       // Most questions are calls to a cluster, so a long wait asks less often.
       await pause(clock, Math.min(250, 20 + (clock.now() - beganMs) / 10))
     }
-    throw new Error(`not within ${patienceMs} ms: ${what}; last: ${String(last)}`, { cause: last })
+    throw new Error(`not within ${testTimeoutMs} ms: ${what}; last: ${String(last)}`, { cause: last })
   }
 }

@@ -179,7 +179,7 @@ export class KubeNamespace {
   }
 
   /** The pods, the end of their logs, and the warnings: what a failed test should print. */
-  async story(): Promise<string> {
+  async diagnostics(): Promise<string> {
     const logs = (await this.pods()).map(
       async ({ metadata: { name } }) => `== ${name}\n${await this.api('GET', `pods/${name}/log?tailLines=30`).catch(String)}`,
     )

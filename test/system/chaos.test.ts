@@ -23,12 +23,12 @@ t.test(
     const messages: string[] = []
     report = await runChaos({ seed, durationMs, historyFile, print: (message) => messages.push(message) })
     const { verdict, crashes, recoveries, operations, history, faults: made } = report
-    const told = { story: messages.join('\n') }
-    t.equal(verdict.outcome, 'linearizable', `seed ${seed}: ${'witness' in verdict ? verdict.witness : ''}`, told)
-    t.strictSame(recoveries.flatMap(recoveryFailures), [], `seed ${seed}: the cluster recovers in time`, told)
+    const diagnostics = { story: messages.join('\n') }
+    t.equal(verdict.outcome, 'linearizable', `seed ${seed}: ${'witness' in verdict ? verdict.witness : ''}`, diagnostics)
+    t.strictSame(recoveries.flatMap(recoveryFailures), [], `seed ${seed}: the cluster recovers in time`, diagnostics)
     t.equal(recoveries.length, 2, 'after the faults, and after the final restart')
-    t.strictSame(crashes, [], 'no process ended by itself', told)
-    t.strictSame(report.differences, [], `seed ${seed}: all managers hold the same rows`, told)
+    t.strictSame(crashes, [], 'no process ended by itself', diagnostics)
+    t.strictSame(report.differences, [], `seed ${seed}: all managers hold the same rows`, diagnostics)
     t.ok(Math.min(made.kill ?? 0, made.pause ?? 0, made.clock ?? 0, made.exchange ?? 0) > 0, JSON.stringify(made))
     t.ok(operations.acknowledged > 20, JSON.stringify(operations))
     t.same(parseHistory(readFileSync(historyFile, 'utf8')), history, 'another checker can read all of it')

@@ -104,7 +104,7 @@ async function walk(t: Test, kind: 'statefulset' | 'deployment'): Promise<void> 
     const everyNumber = client.counts.map((_, index) => index + 1)
     t.same(client.counts, everyNumber, `${kind}: no increment is lost or repeated`)
   } catch (error) {
-    t.fail(`${kind}: ${error}`, { story: await namespace.story() })
+    t.fail(`${kind}: ${error}`, { story: await namespace.diagnostics() })
   } finally {
     await client.stop()
     await namespace.remove()

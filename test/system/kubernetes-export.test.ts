@@ -35,7 +35,7 @@ t.test('the shop runs under kubectl apply', slow, async (t) => {
   writeFileSync(join(dir, '.env'), 'SHOP_IMAGE=shop:exported\n')
   const [ns] = await Promise.all([kube.namespace('export'), loadShop('registry.test/team/shop:exported')])
   t.teardown(async () => {
-    if (!t.passing()) t.comment(await ns.story())
+    if (!t.passing()) t.comment(await ns.diagnostics())
     await ns.remove()
   })
   const { yaml, output } = await exportIn(dir, ...registry)

@@ -14,7 +14,7 @@ t.setTimeout(600_000)
 t.test('a web service takes a good and a bad release under load, scales by itself, and leaves no trace', async (t) => {
   const ns = await kube.namespace('service')
   t.teardown(async () => {
-    if (!t.passing()) t.comment(await ns.story())
+    if (!t.passing()) t.comment(await ns.diagnostics())
     await ns.remove()
   })
   await ns.restrict()

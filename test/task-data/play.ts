@@ -141,7 +141,7 @@ async function runCheck(testCase: Case, scene: Scene): Promise<void> {
   await site.within(60_000, () => clusterUnrest(site) === undefined)
   await site.sleep(10_000)
   const actual = isWaiting ? 'waits' : await actualFate(scene, operation, seenOn)
-  site.tell(`planned ${planned}, actual ${actual}`)
+  site.record(`planned ${planned}, actual ${actual}`)
   assert(agree(testCase, planned, actual), `invariant 3: planned ${planned}, but the token is ${actual}`)
   if (isWaiting) assert(await site.within(30_000, () => site.seenOn() === host), 'invariant 2: the wait ends with the data')
   else if (actual === 'named' || actual === 'retired') await recover(scene, testCase)

@@ -13,7 +13,7 @@ export interface Desk {
 }
 
 /** Only turns a wait that never ends into a readable failure. */
-const patienceMs = 120_000
+const timeoutMs = 120_000
 
 /**
  * The conventions of the pages:
@@ -48,7 +48,7 @@ export async function follow(t: Test, page: string, { terminals, varying = [] }:
       step.kind === 'file'
         ? `cat > ${step.path} <<'END_OF_FILE'\n${step.text}END_OF_FILE`
         : step.command.replace(/[^\s=]*…\S*/g, copy)
-    for (const untilMs = performance.now() + patienceMs; ; await sleep(250)) {
+    for (const untilMs = performance.now() + timeoutMs; ; await sleep(250)) {
       const { code, output } = await terminal.type(command)
       for (const warning of unexplainedWarnings(page, output, varying)) unexplained.add(`${command}\n  ${warning}`)
       if ((code === 0 || mayFail) && fits(expected, output, varying)) return output

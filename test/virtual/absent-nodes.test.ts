@@ -218,17 +218,17 @@ t.test('a lone clone keeps the node, yields it to the original, and is listed', 
   t.ok(worker.peer.ready())
 })
 
-for (const story of ['worker', 'expired worker', 'retired root', 'only manager', 'one of three managers'] as const)
-  t.test(`after a snapshot from before a change of key, only a fresh join string helps: ${story}`, async (t) => {
-    const { town, calendar, manager, worker, addNode, skip } = await setUp(t, story === 'one of three managers' ? 3 : 1)
+for (const scenario of ['worker', 'expired worker', 'retired root', 'only manager', 'one of three managers'] as const)
+  t.test(`after a snapshot from before a change of key, only a fresh join string helps: ${scenario}`, async (t) => {
+    const { town, calendar, manager, worker, addNode, skip } = await setUp(t, scenario === 'one of three managers' ? 3 : 1)
     const [node, role] =
-      story === 'one of three managers' ? [town.managers[2] as TestNode, 'manager' as const] : [worker, 'worker' as const]
-    const [restored, { id }] = [story === 'only manager' ? manager : node, node.peer]
+      scenario === 'one of three managers' ? [town.managers[2] as TestNode, 'manager' as const] : [worker, 'worker' as const]
+    const [restored, { id }] = [scenario === 'only manager' ? manager : node, node.peer]
     await manager.peer.tokens.rotate(role)
     await restored.stop()
     const snapshot = addNode('snapshot', restored)
     await restored.start()
-    if (story === 'retired root') await manager.peer.ca.rotate()
+    if (scenario === 'retired root') await manager.peer.ca.rotate()
     else calendar.aheadMs += 46 * dayMs
     // The node changes its key at the first start, and the second start retires the old one.
     for (const ms of [10_000, 2_000]) {
@@ -239,7 +239,7 @@ for (const story of ['worker', 'expired worker', 'retired root', 'only manager',
     await Promise.all([node.stop(), restored.stop()])
     rmSync(restored.dir, { recursive: true })
     cpSync(snapshot.dir, restored.dir, { recursive: true })
-    if (story !== 'retired root') calendar.aheadMs += (story === 'expired worker' ? 50 : 10) * dayMs
+    if (scenario !== 'retired root') calendar.aheadMs += (scenario === 'expired worker' ? 50 : 10) * dayMs
     await skip(0)
 
     const stored = () => new KeyStore(node.dir).read(undefined)

@@ -9,7 +9,7 @@ for (const [kind, deploy, wait] of [
   ['service that does not restart', { restart_policy: { condition: 'none' } }, true],
 ] as const)
   t.test(`a stop says that it cancels a migration, and only a deploy repeats it: ${kind}`, async (t) => {
-    const { client, news, log } = await startStopping(t)
+    const { client, takeEvents, log } = await startStopping(t)
     const { stacks, services } = client
     const shop = (version: number) =>
       stackOf({ migrate: { command: `work m${version} 3000`, deploy }, web: { command: `serve v${version}`, depends_on } })
@@ -21,12 +21,12 @@ for (const [kind, deploy, wait] of [
     await stacks.stop('shop', { onWarning })
     await ended
     t.match(messages.splice(0), [/shop_migrate .* cancelled by a stop; to run it, deploy again/])
-    news()
+    takeEvents()
     t.equal(await endOf(stacks.start('shop', { onWarning })), wait ? 'succeeds' : 'ERR_SKEIN_ROLLED_BACK')
     await pass(10_000)
-    t.strictSame([news(), messages.length, (await services.get('shop_migrate')).cancelled], [['+v1'], 1, true])
+    t.strictSame([takeEvents(), messages.length, (await services.get('shop_migrate')).cancelled], [['+v1'], 1, true])
     await stacks.deploy(shop(2))
-    t.strictSame(news(), ['+m2', 'm2 done', '-v1', '+v2'])
+    t.strictSame(takeEvents(), ['+m2', 'm2 done', '-v1', '+v2'])
     await stacks.stop('shop', { onWarning })
     t.equal(messages.length, 1, 'a completed migration is not cancelled')
   })
@@ -37,7 +37,7 @@ for (const [failure_action, code] of [
   ['rollback', undefined],
 ] as const)
   t.test(`a stop says that it cancels a pre-deploy task, and only a deploy repeats it: ${code ?? 'no start'}`, async (t) => {
-    const { client, news, log } = await startStopping(t)
+    const { client, takeEvents, log } = await startStopping(t)
     const { stacks } = client
     const deploy = { update_config: { failure_action } }
     const shop = (version: number) =>
@@ -51,15 +51,15 @@ for (const [failure_action, code] of [
     await stacks.stop('shop', { onWarning: (text) => void messages.push(text) })
     await ended
     t.match(messages, [/shop_web .* the pre-deploy task was cancelled by a stop/])
-    news()
+    takeEvents()
     if (code !== undefined) {
       t.equal(await endOf(stacks.start('shop')), code)
       await pass(10_000)
-      t.strictSame(news(), ['+v1'])
+      t.strictSame(takeEvents(), ['+v1'])
     }
     await stacks.deploy(shop(2), { start: true })
     t.strictSame(
-      news().filter((line) => !line.endsWith('v1')),
+      takeEvents().filter((line) => !line.endsWith('v1')),
       ['+m2', 'm2 done', '+v2'],
     )
   })

@@ -20,7 +20,7 @@ async function clientOf(t: Teardown, { managers }: Town, first: TestNode): Promi
 }
 
 /** Collects the keys that a watch reports, starting with a key written by the leader. */
-async function keysTold(
+async function keysReported(
   t: Teardown,
   cluster: Pick<Client, 'watch'>,
   leader: TestNode,
@@ -46,7 +46,7 @@ t.test('calls and watches move from a manager without a leader to one that has o
   const { leader, cut } = await rolesOf(town)
   const client = await clientOf(t, town, cut)
   t.equal((await client.clusterStatus()).node, cut.peer.id)
-  const { seen, end } = await keysTold(t, client, leader)
+  const { seen, end } = await keysReported(t, client, leader)
 
   const heal = split(
     [cut],
@@ -66,7 +66,7 @@ t.test('calls and watches move from a manager without a leader to one that has o
 t.test('the app of a manager that is cut off from the leader alone goes on through another one', async (t) => {
   const town = await startCluster(t, { managers: 3 })
   const { leader, cut } = await rolesOf(town)
-  const { seen, end } = await keysTold(t, cut.peer, leader)
+  const { seen, end } = await keysReported(t, cut.peer, leader)
   const heal = split([cut], [leader])
   await eventually('it is without a leader', async () => (await cut.peer.clusterStatus()).leader === undefined)
   await leader.peer.kv.put('written-meanwhile', '1')
@@ -85,7 +85,7 @@ t.test('without any quorum writes are refused, and watches go on once there is o
   const town = await startCluster(t, { managers: 3 })
   const { leader, cut, third } = await rolesOf(town)
   const client = await clientOf(t, town, cut)
-  const { seen, end } = await keysTold(t, client, leader)
+  const { seen, end } = await keysReported(t, client, leader)
   const heals = [split([cut], [leader, third]), split([leader], [cut, third])]
   await eventually('nobody knows a leader', async () => {
     const all = await Promise.all(town.managers.map(({ peer }) => peer.clusterStatus()))

@@ -7,8 +7,8 @@ import { eventually, pass, startCluster } from './support.js'
 
 t.test('a controller that keeps throwing is listed until it succeeds, and the others work on', async (t) => {
   const { stepRotation } = JoinServer.prototype
-  const mend = () => void Object.assign(JoinServer.prototype, { stepRotation })
-  t.teardown(mend)
+  const restore = () => void Object.assign(JoinServer.prototype, { stepRotation })
+  t.teardown(restore)
   JoinServer.prototype.stepRotation = () => {
     throw new TypeError('broken')
   }
@@ -19,7 +19,7 @@ t.test('a controller that keeps throwing is listed until it succeeds, and the ot
   await pass(65_000)
   t.match(await listed(), { length: 1, 0: { id: 'keeper/root rotation', kind: 'host', detail: 'on m1: broken' } })
   t.notOk(await client.kv.get('brief', { stale: true }))
-  mend()
+  restore()
   await pass(30_000)
   await eventually('the problem ends', async () => (await listed()).length === 0)
 })

@@ -114,11 +114,11 @@ t.test(
     t.ok(first.endedMs !== undefined && first.endedMs < second.beganMs, 'the first had ended, by itself')
     t.ok(unfenced !== undefined && unfenced.endedMs === undefined, 'and what need not be fenced runs on there')
     town.heal()
-    const told = await eventually('the worker reports the fencing', async () => {
+    const reported = await eventually('the worker reports the fencing', async () => {
       const { items } = await m1.peer.tasks.list({ service: 'fenced' })
       return items.find(({ id, observed }) => id === first.task && observed === 'shutdown')
     })
-    t.equal(told.why, 'fenced: no manager for 5 s')
+    t.equal(reported.why, 'fenced: no manager for 5 s')
     await eventually('all are ready', async () => (await m1.peer.nodes.list()).items.every(({ state }) => state === 'ready'))
     t.equal(town.runsOf(fenced.id).length, 2, 'and it does not run there again')
 

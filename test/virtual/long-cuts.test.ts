@@ -36,9 +36,9 @@ t.test(
     const silent = town.workers.slice(0, 3)
     t.ok(executing(silent).length > 0, 'there are tasks to be moved')
     // A single silent node would be declared down by this time.
-    const pastPatienceMs = pauseToleranceMs + 3_000
+    const pastToleranceMs = pauseToleranceMs + 3_000
 
-    const aloneUntilMs = clock.now() + pastPatienceMs
+    const aloneUntilMs = clock.now() + pastToleranceMs
     for (const { faults } of silent) faults.set(everybody, 'silent')
     await eventually('they are held', () => areHeld(old.peer, silent))
     await passed(aloneUntilMs)
@@ -47,7 +47,7 @@ t.test(
 
     old.faults.set(everybody, 'silent')
     const next = await leaderOf({ managers: town.managers.filter((each) => each !== old) })
-    const nextAloneUntilMs = clock.now() + pastPatienceMs
+    const nextAloneUntilMs = clock.now() + pastToleranceMs
     old.faults.heal(everybody)
     await eventually('the old leader follows', async () => old.peer.status().leader === next.peer.id)
     await passed(nextAloneUntilMs)

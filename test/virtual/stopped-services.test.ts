@@ -8,25 +8,25 @@ const job = { job: { completions: 1 } }
 const withCommand = (command: string) => (was: ReturnType<typeof spec>) => ({ ...was, task: spec('', command).task })
 
 t.test('a stop keeps the spec and the slots, frees the nodes, and lasts until a start', async (t) => {
-  const { client, changeLeader, news } = await startStopping(t, 2)
+  const { client, changeLeader, takeEvents } = await startStopping(t, 2)
   const { services, tasks, nodes } = client
   const task = { ...spec('', 'serve web').task, resources: { reserve: { memoryBytes: 1e6 } } }
   const web = await services.create(spec('web', '', { task, mode: { replicas: 2 }, availability: { minRunning: 2 } }), waiting)
   await services.create(spec('agent', 'serve agent', { mode: 'global', restart: { when: 'none' } }), waiting)
-  news()
+  takeEvents()
   const { stopped } = await services.stop('web', waiting)
   await services.stop('agent', waiting)
-  t.strictSame(news(), ['-web', '-web', '-agent', '-agent'])
+  t.strictSame(takeEvents(), ['-web', '-web', '-agent', '-agent'])
   await changeLeader()
   t.match(await services.stop('web', waiting), { stopped, spec: web.spec, specVersion: 1, desired: 0, running: 0 })
   t.ok((await nodes.list()).items.every(({ reserved }) => reserved.memoryBytes === 0))
-  t.strictSame([news(), (await client.problems()).items.filter(({ service }) => service)], [[], []])
+  t.strictSame([takeEvents(), (await client.problems()).items.filter(({ service }) => service)], [[], []])
   await services.start('web')
   await pass(1_000)
   t.equal((await services.get('web')).running, 2, 'no restart delay applies')
   t.match(await services.start('agent', waiting), { stopped: undefined, running: 2 })
   await services.start('web', waiting)
-  t.strictSame(news(), ['+web', '+web', '+agent', '+agent'])
+  t.strictSame(takeEvents(), ['+web', '+web', '+agent', '+agent'])
   t.strictSame(new Set((await tasks.list({ service: 'web' })).items.map(({ slot }) => slot)), new Set([1, 2]))
   const actions = []
   for await (const { kind, name, action } of client.events()) if (kind === 'service' && name === 'web') actions.push(action)
@@ -34,13 +34,13 @@ t.test('a stop keeps the spec and the slots, frees the nodes, and lasts until a 
 })
 
 t.test('a stopped service can be scaled, restarted and run in, and takes no other change', async (t) => {
-  const { client, changeLeader, news } = await startStopping(t)
+  const { client, changeLeader, takeEvents } = await startStopping(t)
   const { services } = client
   await services.ensure(spec('web', 'serve v1'), waiting)
   await services.update('web', withCommand('serve v2'), waiting)
   await services.stop('web', waiting)
   await changeLeader()
-  news()
+  takeEvents()
   await t.rejects(services.update('web', withCommand('serve v3')), serviceStoppedError)
   await t.rejects(
     services.update('web', (was) => ({ ...was, labels: { a: 'b' } })),
@@ -54,13 +54,13 @@ t.test('a stopped service can be scaled, restarted and run in, and takes no othe
   await services.scale('web', 3, waiting)
   await services.update('web', (was) => ({ ...was, mode: { replicas: 2 } }), waiting)
   for await (const _ of services.run('web', ['work', 'once', '10']));
-  t.strictSame(news(), ['+once', 'once done'])
+  t.strictSame(takeEvents(), ['+once', 'once done'])
   t.match(await services.restart('web', waiting), { stopped: undefined, running: 2 })
-  t.strictSame(news(), ['+v2', '+v2'])
+  t.strictSame(takeEvents(), ['+v2', '+v2'])
 })
 
 t.test('neither a queue nor a sleep changes a stopped service, and it starts with a replica', async (t) => {
-  const { client, changeLeader, news } = await startStopping(t)
+  const { client, changeLeader, takeEvents } = await startStopping(t)
   const { services } = client
   const autoscale = { min: 0, max: 3, queue: { name: 'mail', target: 1 }, downAfterMs: 5_000 }
   for (const name of ['woken', 'idle'])
@@ -72,17 +72,17 @@ t.test('neither a queue nor a sleep changes a stopped service, and it starts wit
     await eventually(`${name} sleeps`, async () => (await services.get(name)).asleep)
     await services.stop(name, waiting)
   }
-  news()
+  takeEvents()
   await createQueue(client, 'woken').add({})
   await changeLeader(40_000)
-  t.strictSame(news(), [])
+  t.strictSame(takeEvents(), [])
   t.match(await services.get('woken'), { asleep: undefined, desired: 0 })
   t.match(await services.start('idle'), { desired: 1 })
   t.match(await services.start('woken', waiting), { running: 1 })
 })
 
 t.test('a stop cancels runs and skips times, and a start repeats only unfinished work', async (t) => {
-  const { client, changeLeader, news, log } = await startStopping(t)
+  const { client, changeLeader, takeEvents, log } = await startStopping(t)
   const { services } = client
   const schedule = { cron: '0 * * * * *' }
   await services.create(spec('done', 'work done 10', { mode: job }), waiting)
@@ -91,46 +91,50 @@ t.test('a stop cancels runs and skips times, and a start repeats only unfinished
   await eventually('a run', async () => log.includes('+cron'))
   await services.create(spec('long', 'work long 20000', { mode: { ...job, deadlineMs: 30_000 } }))
   await eventually('a run', async () => log.includes('+long'))
-  news()
+  takeEvents()
   const names = ['done', 'off', 'cron', 'long']
   for (const name of names) await services.stop(name, waiting)
   await changeLeader(60_000)
-  t.strictSame(news(), ['-cron', '-long'])
+  t.strictSame(takeEvents(), ['-cron', '-long'])
   t.match(await services.get('cron'), { job: { nextRunAt: undefined, runs: [{ state: 'stopped' }] } })
   t.match(await services.get('long'), { job: { state: 'stopped', runs: [{ state: 'stopped' }] } })
   for (const name of names) await services.start(name, waiting)
-  t.strictSame(news(), ['+long', 'long done'])
+  t.strictSame(takeEvents(), ['+long', 'long done'])
   t.match(await services.get('off'), { spec: { mode: { schedule: { suspended: true } } } })
   await eventually('the next time has its run', async () => log.includes('cron done'))
 })
 
 t.test('a rollout and its deadline freeze, and whoever waits for it learns of the stop', async (t) => {
-  const { client, changeLeader, news } = await startStopping(t)
+  const { client, changeLeader, takeEvents } = await startStopping(t)
   const { services } = client
   await services.create(spec('web', 'serve v1', { mode: { replicas: 3 }, update: { progressDeadlineMs: 30_000 } }), waiting)
   const update = t.rejects(services.update('web', withCommand('serve v2'), waiting), serviceStoppedError)
   await pass(3_000)
   await services.stop('web', waiting)
   await update
-  news()
+  takeEvents()
   await changeLeader(40_000)
-  t.match([await services.get('web'), news().length], [{ rollout: { phase: 'pending', deadline: undefined } }, 0])
+  t.match([await services.get('web'), takeEvents().length], [{ rollout: { phase: 'pending', deadline: undefined } }, 0])
   t.match(await services.start('web', waiting), { running: 3, rollout: { phase: 'completed' } })
-  t.strictSame(news().sort(), ['+v1', '+v1', '+v2', '+v2', '+v2', '-v1', '-v1'], 'only one slot starts on the unproven version')
+  t.strictSame(
+    takeEvents().sort(),
+    ['+v1', '+v1', '+v2', '+v2', '+v2', '-v1', '-v1'],
+    'only one slot starts on the unproven version',
+  )
 })
 
 t.test('a stop ends the pre-deploy task, and a restart runs it again', async (t) => {
-  const { client, changeLeader, news, log } = await startStopping(t)
+  const { client, changeLeader, takeEvents, log } = await startStopping(t)
   await client.services.create(spec('web', 'serve web', { preDeploy: { command: ['work', 'schema', '20000'] } }))
   await eventually('it runs', async () => log.length > 0)
   await t.rejects(client.services.stop('web-pre-deploy'), { message: /one-off job/ })
   await client.services.stop('web', waiting)
-  t.strictSame(news(), ['+schema', '-schema'])
+  t.strictSame(takeEvents(), ['+schema', '-schema'])
   await changeLeader(40_000)
   await t.rejects(client.services.start('web', waiting), { message: /cancelled by a stop/ })
-  t.strictSame(news(), [])
+  t.strictSame(takeEvents(), [])
   await client.services.restart('web', waiting)
-  t.strictSame(news(), ['+schema', 'schema done', '+web'])
+  t.strictSame(takeEvents(), ['+schema', 'schema done', '+web'])
 })
 
 t.test('a stop ends the problems of a service, and a waiting dependant names it', async (t) => {
@@ -147,9 +151,9 @@ t.test('a stop ends the problems of a service, and a waiting dependant names it'
 })
 
 t.test('a stop on an offline node is stored, and fails with the names of its tasks', async (t) => {
-  const { client, changeLeader, news, managers, workers } = await startStopping(t)
+  const { client, changeLeader, takeEvents, managers, workers } = await startStopping(t)
   await client.services.create(spec('web', 'serve web'), waiting)
-  news()
+  takeEvents()
   const heal = split(managers, workers)
   const unconfirmed = { detail: { reason: 'node-unavailable' }, message: /stored, but not confirmed for web.1 on w1/ }
   await t.rejects(client.services.stop('web', waiting), unconfirmed)
@@ -157,19 +161,19 @@ t.test('a stop on an offline node is stored, and fails with the names of its tas
   heal()
   await changeLeader(30_000)
   await client.services.stop('web', waiting)
-  t.strictSame(news(), ['-web'])
+  t.strictSame(takeEvents(), ['-web'])
 })
 
 t.test('a drain starts nothing, and the start then uses another node', async (t) => {
-  const { client, changeLeader, news } = await startStopping(t, 2)
+  const { client, changeLeader, takeEvents } = await startStopping(t, 2)
   const nodeOf = async () => (await client.tasks.list({ service: 'web' })).items[0]?.nodeName ?? ''
   await client.services.create(spec('web', 'serve web', { availability: { minRunning: 1 } }), waiting)
   await client.services.stop('web', waiting)
   const first = await nodeOf()
-  news()
+  takeEvents()
   await client.nodes.drain(first, waiting)
   await changeLeader()
-  t.strictSame(news(), [])
+  t.strictSame(takeEvents(), [])
   await client.services.start('web', waiting)
   t.not(await nodeOf(), first)
 })

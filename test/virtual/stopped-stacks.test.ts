@@ -12,20 +12,20 @@ const migrating = (version: number, migration = `work m${version} 20000`, more =
   })
 
 t.test('a stack stops in the order of removal, starts in reverse, and gets no release', async (t) => {
-  const { client, changeLeader, news } = await startStopping(t)
+  const { client, changeLeader, takeEvents } = await startStopping(t)
   const { stacks } = client
   await stacks.deploy(plain())
-  news()
+  takeEvents()
   await t.rejects(stacks.stop('shop', { services: ['db', 'nope'] }), { code: 'ERR_SKEIN_NOT_FOUND' })
   await t.rejects(stacks.stop('shop', { services: 'db' as never }), { code: 'ERR_SKEIN_INVALID_OPTION' })
   t.match(await stacks.stop('shop', { services: ['db'] }), { changed: ['shop_db'] })
   await changeLeader()
-  t.strictSame(news(), ['-db'], 'the dependant keeps running')
+  t.strictSame(takeEvents(), ['-db'], 'the dependant keeps running')
   await stacks.start('shop', { services: ['shop_web'] })
-  t.strictSame(news(), ['+db'])
+  t.strictSame(takeEvents(), ['+db'])
   const [stop] = await Promise.all([stacks.stop('shop'), changeLeader()])
   t.strictSame(
-    [stop.changed, news()],
+    [stop.changed, takeEvents()],
     [
       ['shop_web', 'shop_db'],
       ['-web', '-db'],
@@ -34,45 +34,45 @@ t.test('a stack stops in the order of removal, starts in reverse, and gets no re
   t.strictSame((await stacks.stop('shop')).changed, [])
   await client.services.start('shop_web')
   await changeLeader()
-  t.strictSame(news(), ['+db', '+web'])
+  t.strictSame(takeEvents(), ['+db', '+web'])
   t.strictSame([(await stacks.start('shop')).changed, await outcomesOf(client)], [[], ['succeeded']])
 })
 
 t.test('a started service waits until its dependency runs', async (t) => {
-  const { client, news } = await startStopping(t, 2)
+  const { client, takeEvents } = await startStopping(t, 2)
   const db = { command: 'serve db', deploy: { placement: { constraints: ['node.name==w2'] } } }
   await client.stacks.deploy(plain(undefined, undefined, { db }))
   await client.stacks.stop('shop')
   await client.nodes.drain('w2', waiting)
-  news()
+  takeEvents()
   await client.stacks.start('shop', { wait: false })
   await pass(30_000)
-  t.match([news().length, await client.services.get('shop_web')], [0, { why: /waits for shop_db/ }])
+  t.match([takeEvents().length, await client.services.get('shop_web')], [0, { why: /waits for shop_db/ }])
   await client.nodes.activate('w2')
   await client.stacks.start('shop')
-  t.strictSame(news(), ['+db', '+web'])
+  t.strictSame(takeEvents(), ['+db', '+web'])
 })
 
 t.test('a restart skips the jobs that it does not name, and starts what is stopped', async (t) => {
-  const { client, news } = await startStopping(t)
+  const { client, takeEvents } = await startStopping(t)
   await client.stacks.deploy(migrating(1))
   await client.stacks.stop('shop')
-  news()
+  takeEvents()
   await client.stacks.restart('shop')
   await client.stacks.restart('shop')
-  t.strictSame(news().sort(), ['+v1', '+v1', '-v1'])
+  t.strictSame(takeEvents().sort(), ['+v1', '+v1', '-v1'])
   await client.stacks.restart('shop', { services: ['migrate'] })
-  t.strictSame([news(), await outcomesOf(client)], [['+m1', 'm1 done'], ['succeeded']])
+  t.strictSame([takeEvents(), await outcomesOf(client)], [['+m1', 'm1 done'], ['succeeded']])
 })
 
 t.test('a deploy leaves an unchanged service stopped, and changes it or its dependants only with start', async (t) => {
-  const { client, changeLeader, news } = await startStopping(t)
+  const { client, changeLeader, takeEvents } = await startStopping(t)
   const { stacks } = client
   const extra = { extra: { command: 'serve extra' } }
   await stacks.deploy(plain())
   await stacks.stop('shop', { services: ['db'] })
   await changeLeader()
-  news()
+  takeEvents()
   for (const source of [plain('serve web2'), plain(undefined, 'serve db2')]) {
     await t.rejects(stacks.plan(source), serviceStoppedError)
     await t.rejects(stacks.deploy(source), { ...serviceStoppedError, message: /add --start/ })
@@ -83,32 +83,32 @@ t.test('a deploy leaves an unchanged service stopped, and changes it or its depe
   t.match(await stacks.deploy(plain(undefined, undefined, extra)), { converged: true, unchanged: ['shop_db', 'shop_web'] })
   await stacks.stop('shop', { services: ['extra'] })
   t.match(await stacks.deploy(plain(), { prune: true }), { removed: ['shop_extra'] })
-  t.strictSame(news(), ['+extra', '-extra'])
+  t.strictSame(takeEvents(), ['+extra', '-extra'])
   t.match(await stacks.plan(plain(), { start: true }), { hasChanges: true })
   t.match(await stacks.deploy(plain(), { start: true }), { converged: true, release: undefined })
-  t.strictSame(news(), ['+db'])
+  t.strictSame(takeEvents(), ['+db'])
   await stacks.stop('shop')
-  news()
+  takeEvents()
   await stacks.deploy(plain(undefined, 'serve db2'), { start: true })
-  t.strictSame(news(), ['+db2', '+web'])
+  t.strictSame(takeEvents(), ['+db2', '+web'])
   await stacks.stop('shop')
-  news()
+  takeEvents()
   await t.rejects(stacks.rollback('shop'), serviceStoppedError)
   await stacks.rollback('shop', { start: true })
-  t.strictSame(news(), ['+db', '+web'])
+  t.strictSame(takeEvents(), ['+db', '+web'])
 })
 
 t.test('with start, the old version does not run while the new one waits', async (t) => {
   for (const wait of [true, false]) {
-    const { client, changeLeader, news } = await startStopping(t)
+    const { client, changeLeader, takeEvents } = await startStopping(t)
     await client.stacks.deploy(migrating(1))
     await client.stacks.stop('shop')
-    news()
+    takeEvents()
     const deploy = client.stacks.deploy(migrating(2), { start: true, wait })
     await pass(2_000)
     await Promise.all([deploy, changeLeader(30_000)])
     t.strictSame(
-      [news(), await outcomesOf(client)],
+      [takeEvents(), await outcomesOf(client)],
       [
         ['+m2', 'm2 done', '+v2'],
         ['succeeded', 'succeeded'],
@@ -122,20 +122,20 @@ t.test('with start, a failure follows the update policy', async (t) => {
     ['rollback', 'ERR_SKEIN_ROLLED_BACK', 1],
     ['pause', 'ERR_SKEIN_UPDATE_PAUSED', 0],
   ] as const) {
-    const { client, news } = await startStopping(t)
+    const { client, takeEvents } = await startStopping(t)
     const shop = (command: string) => stackOf({ web: { command, deploy: { update_config: { failure_action } } } })
     await client.stacks.deploy(shop('serve v1'))
     await client.stacks.stop('shop')
-    news()
+    takeEvents()
     await t.rejects(client.stacks.deploy(shop('crash v2'), { start: true }), { code })
     await pass(10_000)
-    t.equal(news().filter((entry) => entry === '+v1').length, running)
+    t.equal(takeEvents().filter((entry) => entry === '+v1').length, running)
   }
 })
 
 t.test('a stop cancels a release, and discards the specs that it holds back', async (t) => {
   for (const isStoppedBefore of [false, true]) {
-    const { client, changeLeader, news, log } = await startStopping(t)
+    const { client, changeLeader, takeEvents, log } = await startStopping(t)
     await client.stacks.deploy(migrating(1))
     if (isStoppedBefore) await client.stacks.stop('shop')
     const deploy = client.stacks.deploy(migrating(2), { start: true })
@@ -143,11 +143,11 @@ t.test('a stop cancels a release, and discards the specs that it holds back', as
     await eventually('the migration runs', async () => log.includes('+m2'))
     await client.stacks.stop('shop', { services: ['web'] })
     await ended
-    news()
+    takeEvents()
     await changeLeader(60_000)
-    t.strictSame([news(), await outcomesOf(client)], [['m2 done'], ['succeeded', 'interrupted']])
+    t.strictSame([takeEvents(), await outcomesOf(client)], [['m2 done'], ['succeeded', 'interrupted']])
     await client.stacks.start('shop')
-    t.strictSame(news(), ['+v1'])
+    t.strictSame(takeEvents(), ['+v1'])
   }
 })
 
@@ -165,51 +165,51 @@ t.test('a version that is stopped before its proof is no success', async (t) => 
 })
 
 t.test('a partial deploy with start leaves the other services stopped', async (t) => {
-  const { client, changeLeader, news } = await startStopping(t)
+  const { client, changeLeader, takeEvents } = await startStopping(t)
   await client.stacks.deploy(plain())
   await client.stacks.stop('shop')
-  news()
+  takeEvents()
   await client.stacks.deploy(plain('serve web2', 'serve db2'), { start: true, services: ['db'] })
   await changeLeader()
-  t.strictSame(news(), ['+db2'])
+  t.strictSame(takeEvents(), ['+db2'])
   await client.stacks.stop('shop')
-  news()
+  takeEvents()
   await client.stacks.deploy(plain(), { start: true, services: ['web'], dependencies: false })
-  t.strictSame(news(), ['+web'])
+  t.strictSame(takeEvents(), ['+web'])
 })
 
 t.test('a start brings the earlier version back and repeats neither a failed migration nor a hung one', async (t) => {
-  const { client, news, log } = await startStopping(t)
+  const { client, takeEvents, log } = await startStopping(t)
   const { stacks } = client
   await stacks.deploy(migrating(1))
   await t.rejects(stacks.deploy(migrating(2, 'crash m2')))
   await stacks.stop('shop')
-  news()
+  takeEvents()
   await stacks.start('shop')
   await pass(30_000)
-  t.strictSame(news(), ['+v1'])
+  t.strictSame(takeEvents(), ['+v1'])
 
   const ended = t.rejects(stacks.deploy(migrating(3, 'serve m3')), { code: 'ERR_SKEIN_ABORTED' })
   await eventually('the migration hangs', async () => log.includes('+m3'))
   await stacks.stop('shop')
   await ended
-  news()
+  takeEvents()
   await stacks.start('shop', { wait: false })
   await pass(5_000)
-  t.strictSame(news().sort(), ['+v1'])
+  t.strictSame(takeEvents().sort(), ['+v1'])
 })
 
 t.test('an unchanged service that a deploy starts waits for its new migration', async (t) => {
-  const { client, news } = await startStopping(t)
+  const { client, takeEvents } = await startStopping(t)
   await client.stacks.deploy(migrating(1))
   await client.stacks.stop('shop')
-  news()
+  takeEvents()
   await client.stacks.deploy(migrating(1, 'work m2 20000'), { start: true })
-  t.strictSame(news(), ['+m2', 'm2 done', '+v1'])
+  t.strictSame(takeEvents(), ['+m2', 'm2 done', '+v1'])
 })
 
 t.test("a stop names a service's one-off command, and the stack's removal ends it", async (t) => {
-  const { client, news, log } = await startStopping(t)
+  const { client, takeEvents, log } = await startStopping(t)
   await client.stacks.deploy(plain())
   const follow = async () => {
     for await (const _ of client.services.run('shop_web', ['serve', 'console']));
@@ -219,8 +219,8 @@ t.test("a stop names a service's one-off command, and the stack's removal ends i
   const messages: string[] = []
   await client.stacks.stop('shop', { onProgress: (event) => void (event.type === 'warning' && messages.push(event.text)) })
   t.match(messages, [/shop_web-run-\w+ is a one-off command, and still runs/])
-  news()
+  takeEvents()
   t.match(await client.stacks.remove('shop'), { removed: ['shop_web', 'shop_db'], warnings: undefined })
-  t.strictSame([news(), (await client.services.list()).items], [['-console'], []])
+  t.strictSame([takeEvents(), (await client.services.list()).items], [['-console'], []])
   t.equal(await ended, 'ERR_SKEIN_NOT_FOUND')
 })

@@ -41,7 +41,7 @@ export async function startStopping(t: Teardown, workers = 1) {
     ...cluster,
     log,
     /** The entries since the last call. */
-    news: () => log.splice(0),
+    takeEvents: () => log.splice(0),
     async changeLeader(thenMs = 10_000): Promise<void> {
       const leader = await leaderOf(cluster)
       await leader.stop()

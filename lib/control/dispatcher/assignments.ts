@@ -81,8 +81,8 @@ export class AssignmentFeed {
     this.#routedSent = 'null'
     this.#sequence = 1
     const specs: Specs = new Map()
-    const told = [...view.tasksOfNode(this.#node)].filter((task) => !this.#isWithheld(taskId(task)))
-    const set = told.map((task) => this.#tell(view, task, specs))
+    const assigned = [...view.tasksOfNode(this.#node)].filter((task) => !this.#isWithheld(taskId(task)))
+    const set = assigned.map((task) => this.#toAssignedTask(view, task, specs))
     const updates = {
       ...this.#payloadUpdates(view),
       ...this.#catalogUpdate(),
@@ -116,7 +116,7 @@ export class AssignmentFeed {
     for (const id of changed) {
       if (this.#isWithheld(id)) continue
       const task = view.taskById(id)
-      if (task !== undefined && this.#sent.get(id) !== task.desired) set.push(this.#tell(view, task, specs))
+      if (task !== undefined && this.#sent.get(id) !== task.desired) set.push(this.#toAssignedTask(view, task, specs))
       if (task === undefined && this.#sent.has(id)) remove.push(id)
     }
     for (const id of remove) this.#sent.delete(id)
@@ -147,11 +147,11 @@ export class AssignmentFeed {
     return new Set([...Array.from(view.tasksOfNode(this.#node), taskId), ...this.#sent.keys()])
   }
 
-  #tell(view: View, task: Task, specs: Specs): AssignedTask {
+  #toAssignedTask(view: View, task: Task, specs: Specs): AssignedTask {
     const spec = view.spec(task.service, task.specVersion)
     assert(spec !== undefined, 'a spec is kept while a task refers to it')
-    const told = specs.get(spec) ?? specToTell(view, task, spec)
-    specs.set(spec, told)
+    const assigned = specs.get(spec) ?? specToSend(view, task, spec)
+    specs.set(spec, assigned)
     const id = taskId(task)
     this.#sent.set(id, task.desired)
     return {
@@ -163,8 +163,8 @@ export class AssignmentFeed {
       desired: task.desired,
       ...(isTerminal(task.observed) && { ended: task.observed }),
       ...(ownVolumesOfTask(view, task).length > 0 && { hasSlotVolumes: true }),
-      ...told,
-      spec: withRoutedAddresses(view, task, told.spec),
+      ...assigned,
+      spec: withRoutedAddresses(view, task, assigned.spec),
     }
   }
 
@@ -238,7 +238,7 @@ function sizeOf(payloads: readonly AssignedPayload[]): number {
   return payloads.reduce((sum, { data }) => sum + (data?.length ?? 0), 0)
 }
 
-function specToTell(view: View, task: Task, spec: ResolvedServiceSpec): Pick<AssignedTask, 'spec' | 'labelled'> {
+function specToSend(view: View, task: Task, spec: ResolvedServiceSpec): Pick<AssignedTask, 'spec' | 'labelled'> {
   const labelled = labelledParts(spec.task)
   return {
     spec: withEngineNetworks(view, withScheduledTime(view, task, withServiceValues(spec))),

@@ -64,8 +64,8 @@ export class Dispatcher implements SessionApi {
   }
 
   /** True until the node has registered with this leader and reported its tasks. */
-  isUnheard(node: string): boolean {
-    return this.#term?.isUnheard(node) ?? true
+  isUnreported(node: string): boolean {
+    return this.#term?.isUnreported(node) ?? true
   }
 
   /** The leader time up to which the failures of the node's tasks are in the tables; 0 while this manager does not lead. */

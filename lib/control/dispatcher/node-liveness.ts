@@ -135,10 +135,10 @@ export function evaluateNodes({ nodes, signs, settings, nowMs, listenUntilMs }: 
     }
     wakeAtMs = earlier(wakeAtMs, found.nextMs)
     // An `unknown` node is already treated as degraded, so keep that state until the node would be down.
-    const isUnheard = state === 'degraded' && node.state === 'unknown' && found.state !== 'down'
+    const isUnreported = state === 'degraded' && node.state === 'unknown' && found.state !== 'down'
     // Update the record when the reason for `degraded` changes, because operators read it.
     const isRecorded = state !== 'degraded' || hasNodeReason(node, reason)
-    const isSame = state === 'same' || isUnheard || (state === node.state && isHeld === wasHeld && isRecorded)
+    const isSame = state === 'same' || isUnreported || (state === node.state && isHeld === wasHeld && isRecorded)
     if (!isSame) changes.push({ node: node.id, state: state as NodeState, message: legacyNodeText[reason] })
   }
   return { changes, wakeAtMs, held }
@@ -206,8 +206,8 @@ function assess(input: Signs, settings: HeartbeatSettings, nowMs: number, listen
 
 /** When a node reported as failed has been silent long enough, since its last message on any channel or the start of the term. */
 function lostAtMs({ session, silentFromMs }: Signs, member: Member, settings: HeartbeatSettings): number {
-  const patienceMs = session === 'registered' ? lostAfterMs(settings) : graceMs(settings)
-  return Math.max(member.sinceMs + settledMs, member.heardMs + lostAfterMs(settings), silentFromMs + patienceMs)
+  const silenceMaxMs = session === 'registered' ? lostAfterMs(settings) : graceMs(settings)
+  return Math.max(member.sinceMs + settledMs, member.heardMs + lostAfterMs(settings), silentFromMs + silenceMaxMs)
 }
 
 /** When the node's process counts as dead, if its host refused a connection and the node has not made contact since. */
@@ -243,8 +243,8 @@ function silenceOf({ session, silentFromMs, member }: Signs, settings: Heartbeat
   const isSilence = !isAlive || session === 'registered'
   if (nowMs >= downAtMs) return { state: 'down', reason: 'no-heartbeat', isSilence, nextMs: undefined }
   if (!isAlive) return { state: 'degraded', reason: 'no-heartbeat', isSilence, nextMs: downAtMs }
-  const believedUntilMs = (member?.heardMs ?? nowMs) + settings.pauseToleranceMs
-  return { state: 'degraded', reason: 'no-session', isSilence, nextMs: Math.min(downAtMs, believedUntilMs) }
+  const trustedUntilMs = (member?.heardMs ?? nowMs) + settings.pauseToleranceMs
+  return { state: 'degraded', reason: 'no-session', isSilence, nextMs: Math.min(downAtMs, trustedUntilMs) }
 }
 
 function certain(state: NodeState, reason: NodeReasonCode): Assessment {

@@ -112,7 +112,7 @@ export class NodeWatch {
   }
 
   /** A heartbeat from a node that is not recorded as ready triggers a check, which can mark it ready. */
-  heard(node: string): void {
+  recordContact(node: string): void {
     if (this.#deps.view().node(node)?.state !== 'ready') this.soon()
   }
 

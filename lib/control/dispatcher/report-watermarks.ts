@@ -84,7 +84,7 @@ export class ReportWatermarks {
   }
 
   /** Records that the node has registered with `hasTroubledTasks`. */
-  troubled(node: string, nowMs: number): void {
+  recordDriverTrouble(node: string, nowMs: number): void {
     this.#of(node).blindUntilMs = nowMs + troubleMs
   }
 
@@ -136,7 +136,7 @@ export class ReportWatermarks {
     mark.gaps = new Map(
       Array.from(gaps, ([task, gap]) => [task, { ...gap, sinceMs: was.get(task)?.sinceMs ?? Math.max(gap.sinceMs, earliestMs) }]),
     )
-    if (gaps.size !== was.size || [...gaps].some(([task, gap]) => isNews(was.get(task), gap))) this.#onReached()
+    if (gaps.size !== was.size || [...gaps].some(([task, gap]) => hasChanged(was.get(task), gap))) this.#onReached()
   }
 
   #dueInMs(node: string, nowMs: number): number {
@@ -186,7 +186,7 @@ function gapsOf({ gaps }: Observation, repliedAtMs: number, nowMs: number): Gaps
 }
 
 /** The end of one gap varies a little from heartbeat to heartbeat, with the time in transit. */
-function isNews(was: Gap | undefined, { untilMs }: Gap): boolean {
+function hasChanged(was: Gap | undefined, { untilMs }: Gap): boolean {
   if (was === undefined) return true
   return was.untilMs === undefined || untilMs === undefined ? was.untilMs !== untilMs : untilMs > was.untilMs + lateMs
 }

@@ -55,7 +55,7 @@ export class Sessions {
   }
 
   /** Records a message from the node outside a session. */
-  heard(node: string, nowMs: number): void {
+  recordContact(node: string, nowMs: number): void {
     const entry = this.#entries.get(node)
     if (entry === undefined) return
     entry.heardMs = nowMs

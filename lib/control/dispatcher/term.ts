@@ -206,7 +206,7 @@ export class Term {
     const retryAfterMs = this.#admission.tryAdmit(clock.now(), node)
     if (retryAfterMs !== undefined) {
       // A registration attempt shows that the node is alive, so waiting for admission does not count as silence.
-      this.#sessions.heard(node, clock.now())
+      this.#sessions.recordContact(node, clock.now())
       const message = `too many workers register at once; ask again in ${retryAfterMs} ms`
       throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'sessions', retryAfterMs })
     }
@@ -238,7 +238,7 @@ export class Term {
     }
     const heartbeatMs = beatPeriodMs(this.#deps.settings(), this.#deps.random)
     this.watermarks.registered(node, this.#leaderMs(), heartbeatMs)
-    if (hasTroubledTasks(this.#deps.store.view(), node)) this.watermarks.troubled(node, this.#leaderMs())
+    if (hasTroubledTasks(this.#deps.store.view(), node)) this.watermarks.recordDriverTrouble(node, this.#leaderMs())
     return { session, heartbeatMs, managers: this.#deps.managers() }
   }
 
@@ -304,7 +304,7 @@ export class Term {
     return this.#contacts.silentMs(node)
   }
 
-  isUnheard(node: string): boolean {
+  isUnreported(node: string): boolean {
     return !this.#reported.has(node)
   }
 
@@ -517,7 +517,7 @@ export class Term {
   #markAlive(node: string, session: string, agoMs = 0): void {
     if (this.#ending.signal.aborted) throw notLeading()
     if (!this.#sessions.beat(node, session, this.#deps.clock.now() - agoMs)) throw sessionInvalid(node)
-    this.#watch.heard(node)
+    this.#watch.recordContact(node)
   }
 
   #requireSession(node: string, session: string): void {

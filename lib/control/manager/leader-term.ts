@@ -95,7 +95,7 @@ export class LeaderTerm {
       submit: (ops) => store.submit(ops, { by: 'leader' }),
       clock,
       silence: Object.assign((node: string) => this.dispatcher.silentMs(node), {
-        isUnheard: (node: string) => this.dispatcher.isUnheard(node),
+        isUnreported: (node: string) => this.dispatcher.isUnreported(node),
         reports: this.dispatcher,
       }),
       caughtUp: () => store.barrier(),

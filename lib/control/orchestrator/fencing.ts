@@ -14,7 +14,7 @@ import type { View } from '../../protocol/store/view.js'
 export interface Silence {
   (node: string): number
   /** True until the node has reported its tasks to this leader. Until then the tables may be out of date about them. */
-  readonly isUnheard?: (node: string) => boolean
+  readonly isUnreported?: (node: string) => boolean
   /** Default: `instantReports`. */
   readonly reports?: Reports
 }

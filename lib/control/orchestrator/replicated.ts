@@ -36,7 +36,7 @@ import { unobservedOps } from './rollout/unobserved.js'
 import { reportWaitOf } from './shrink.js'
 import { passesDependencies, startGateAt, startGateOf } from './start-conditions.js'
 import { planCancelled, planStarted, planStopped } from './stopping.js'
-import { Standings } from './stops/standing.js'
+import { TaskRanking } from './stops/task-ranking.js'
 import { Freshness, nextReplacements } from './update.js'
 
 /** Plans each service in turn, then ends overdue drains and removes the tasks of services that are gone. */
@@ -96,7 +96,7 @@ export function* planService(
   if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
   const { reports: allReports = instantReports } = silence
   const reports = wasUnobserved(service) ? withoutAssumptions(allReports) : allReports
-  const standings = new Standings(view, service, nowMs, reports)
+  const ranking = new TaskRanking(view, service, nowMs, reports)
   const gate = startGateAt(startGateOf(view, service, spec), nowMs)
   const baseContext: RolloutContext = {
     view,
@@ -106,8 +106,8 @@ export function* planService(
     gate,
     canary: openCanaryOf(service),
     port: portWaitOf(view, service),
-    policy: standings.policy,
-    standings,
+    policy: ranking.policy,
+    ranking,
     reports,
     freshness: new Freshness(view, service, spec),
   }
@@ -159,7 +159,7 @@ function* steer(
   const summary = new SlotSummary(context, resting)
   yield* inSteps(slotStates, (slotState) => summary.add(slotState))
   const { canary } = context
-  if (undecidedUntilMs !== undefined) summary.unobserved ??= reportWaitOf(context.standings)?.reason
+  if (undecidedUntilMs !== undefined) summary.unobserved ??= reportWaitOf(context.ranking)?.reason
   const canaries = canary && (yield* canariesOf(context, canary, slotStates, summary))
   // Replace nothing while a scale-down is undecided, because the slot might be removed.
   const usual = summary.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(context, summary, resting)

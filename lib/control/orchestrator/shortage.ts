@@ -12,7 +12,7 @@ import { volumeOwnersFor } from '../../scheduler/index.js'
 import { isMeantToRun } from './task-predicates.js'
 
 /** A task counts once it has waited this long. A shorter time reports capacity that a stopping task is about to free. */
-const patienceMs = 3_000
+const pendingMinMs = 3_000
 /** Further pending tasks of a service are counted without being examined, which would block the leader. */
 const slotsReadMax = 5_000
 
@@ -67,7 +67,7 @@ function waitingOf(view: View, { id, specVersion, spec }: Service, nowMs: number
     if (task === undefined) continue
     read++
     if (tasks.some(freesCapacity) || volumeOwnersFor(view, task).length > 0) continue
-    if (nowMs < task.createdAtMs + patienceMs) waiting.hasYoung = true
+    if (nowMs < task.createdAtMs + pendingMinMs) waiting.hasYoung = true
     else {
       waiting.count++
       if (task.specVersion > (waiting.sample?.specVersion ?? 0)) waiting.sample = task

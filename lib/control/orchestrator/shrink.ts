@@ -11,7 +11,7 @@ import { hasSlotData } from './autoscale/parking.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
 import type { RolloutContext } from './rollout/context.js'
 import { ableTasks, type Slot } from './slots.js'
-import { type Standings, standing } from './stops/standing.js'
+import { type TaskRanking, taskTier } from './stops/task-ranking.js'
 import { unreported, waitText } from './stops/uncertainty.js'
 import { isServing } from './task-predicates.js'
 import type { SlotState } from './update.js'
@@ -42,7 +42,7 @@ export function* retainedSlotsOf(context: RolloutContext, taken: readonly SlotSt
   const { replicas } = spec.mode
   if (taken.length <= replicas) return { slotStates: taken, undecidedUntilMs: undefined }
   if (replicas === 0) return { slotStates: [], undecidedUntilMs: undefined }
-  const wait = reportWaitOf(context.standings)
+  const wait = reportWaitOf(context.ranking)
   if (wait !== undefined) return { slotStates: taken, undecidedUntilMs: wait.untilMs }
   const { ranked, placedCount } = yield* inOrderOfKeeping(context, taken)
   const retained = ranked.slice(0, replicas)
@@ -68,18 +68,18 @@ export function* retainedSlotsOf(context: RolloutContext, taken: readonly SlotSt
  * A dead host counts as ready for some seconds. A scale-down that stops running tasks therefore waits until their nodes have
  * reported, so that it keeps tasks that are alive. Undefined if there is no such wait.
  */
-export function reportWaitOf(standings: Standings): { readonly untilMs: number; readonly reason: string } | undefined {
-  const { view, service, spec, reports, nowMs } = standings
+export function reportWaitOf(ranking: TaskRanking): { readonly untilMs: number; readonly reason: string } | undefined {
+  const { view, service, spec, reports, nowMs } = ranking
   const sinceMs = Math.max(scaledAtMs(service), (reports.assumedUntilMs ?? Number.NEGATIVE_INFINITY) + inheritedMs)
   // A node that is silent for this many heartbeats is degraded.
   const { heartbeatMs, graceFactor } = view.cluster?.settings ?? defaultClusterSettings
-  const untilMs = sinceMs + Math.max(heartbeatMs * graceFactor, givesUpData(standings) ? reportWaitWithDataMs : 0)
+  const untilMs = sinceMs + Math.max(heartbeatMs * graceFactor, givesUpData(ranking) ? reportWaitWithDataMs : 0)
   const running = [...view.runningOfService(service.id)].filter(([node]) => view.node(node)?.state !== 'down')
   if (nowMs >= untilMs || running.length < 2 || running.reduce((sum, [, count]) => sum + count, 0) <= spec.mode.replicas)
     return undefined
-  for (const [node] of running.filter(([id]) => isLate(standings, id))) {
+  for (const [node] of running.filter(([id]) => isLate(ranking, id))) {
     const task = [...view.tasksOfNode(node)].find((each) => each.service === service.id && isServing(each))
-    const uncertainty = task && (standings.uncertaintyOf(task) ?? unreported)
+    const uncertainty = task && (ranking.uncertaintyOf(task) ?? unreported)
     if (task !== undefined && uncertainty?.isBrief) return { untilMs, reason: waitText(view, task, uncertainty) }
   }
   return undefined
@@ -90,12 +90,12 @@ function scaledAtMs({ updatedAtMs, autoscaled }: Service): number {
 }
 
 /** True if the node has not reported since the replica count changed. */
-function isLate({ service, reports }: Standings, node: string | undefined): boolean {
+function isLate({ service, reports }: TaskRanking, node: string | undefined): boolean {
   return awaitsReport(reports, { node }, scaledAtMs(service) - 1, 1)
 }
 
 /** An operator's scale gives data up for good, so a passing trial or job must not choose which. */
-function givesUpData({ service, spec }: Standings): boolean {
+function givesUpData({ service, spec }: TaskRanking): boolean {
   return service.autoscaled === undefined && hasSlotData(service, spec)
 }
 
@@ -104,12 +104,12 @@ function* inOrderOfKeeping(
   context: RolloutContext,
   slotStates: readonly SlotState[],
 ): Generator<PlanStep, { ranked: SlotState[]; placedCount: number }> {
-  const { spec, standings, nowMs } = context
-  const hasData = givesUpData(standings)
+  const { spec, ranking, nowMs } = context
+  const hasData = givesUpData(ranking)
   const worthOf = (task: Task): number => {
-    const isOut = standings.of(task) === standing.out
-    const isKnown = isConfirmed(standings, task)
-    return hasData ? 2 * Number(!isOut) + Number(isKnown) : standings.worthIf(task, { isKnown })
+    const isOut = ranking.of(task) === taskTier.out
+    const isKnown = isConfirmed(ranking, task)
+    return hasData ? 2 * Number(!isOut) + Number(isKnown) : ranking.worthIf(task, { isKnown })
   }
   const byWorth = new Map<number, SlotState[]>()
   let placedCount = 0
@@ -139,9 +139,9 @@ function* inOrderOfKeeping(
 }
 
 /** Only running tasks are waited for, so only their nodes can be late. */
-function isConfirmed(standings: Standings, task: Task): boolean {
-  if (standings.uncertaintyOf(task) !== undefined) return false
-  return !isServing(task) || !isLate(standings, task.node)
+function isConfirmed(ranking: TaskRanking, task: Task): boolean {
+  if (ranking.uncertaintyOf(task) !== undefined) return false
+  return !isServing(task) || !isLate(ranking, task.node)
 }
 
 /** The worth of the slot's best task. Among equals, a slot that has failed lately is worth least, and then one without a node. */
@@ -152,13 +152,13 @@ function worthOfSlot(worthOf: (task: Task) => number, slotState: SlotState, { vi
   return 3 * best + (isFailing(slotState, nowMs) ? 0 : onNode(slotState) === undefined ? 1 : 2)
 }
 
-function holdsTrial({ service: { rollout }, policy, standings }: RolloutContext, { occupancy, slot }: SlotState): boolean {
+function holdsTrial({ service: { rollout }, policy, ranking }: RolloutContext, { occupancy, slot }: SlotState): boolean {
   if (rollout?.phase !== 'updating' || policy.order !== 'stop-first') return false
   // A failed task keeps its slot until the rollout has counted the failure.
   const task = occupancy.state === 'filled' ? occupancy.task : slot.tasks.at(-1)
   if (task === undefined || (occupancy.state !== 'filled' && !hasFailed(task))) return false
   const hasReplaced = task.specVersion >= rollout.specVersion && task.node !== undefined && slot.tasks.length > 1
-  return hasReplaced && standings.of(task) < standing.good
+  return hasReplaced && ranking.of(task) < taskTier.good
 }
 
 function onNode({ occupancy }: SlotState): string | undefined {

@@ -182,7 +182,7 @@ function conditionGate(view: View, other: Service, condition: Required<Dependenc
   for (const { occupancy } of condition === 'service_healthy' ? run.active : [])
     if (occupancy.state === 'filled' && isLeftUnhealthy(view, occupancy.task))
       return { state: 'wait', reason: `${reason}, and ${name}.${occupancy.task.slot} ${taskText(occupancy.task)}`, isStuck: true }
-  return { state: 'wait', reason, isStuck: isHopeless(ahead) || isTroubled(view, run) }
+  return { state: 'wait', reason, isStuck: isHopeless(ahead) || hasProblem(view, run) }
 }
 
 /** The service whose manual canary holds this dependency back: the dependency itself, or one that it waits for. */
@@ -221,7 +221,7 @@ function waitingForData(view: View, { id }: Service): Task | undefined {
 }
 
 /** True if the dependency is paused, lacks a node, or may keep failing without end. */
-function isTroubled(view: View, { service, spec }: Run): boolean {
+function hasProblem(view: View, { service, spec }: Run): boolean {
   const { failures, pendingCount } = view.taskCounts(service.id)
   if (service.rollout?.phase === 'paused' || pendingCount > 0) return true
   return spec.restart.attemptsMax === 0 && [...failures].some(({ specVersion }) => specVersion === service.specVersion)

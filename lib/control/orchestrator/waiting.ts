@@ -13,7 +13,7 @@ import { deathsText, isQuarantined } from './node-death.js'
 import { startsAtMs } from './restart.js'
 import { reportWaitOf } from './shrink.js'
 import { evaluateStops } from './stops/evaluate-stops.js'
-import { Standings } from './stops/standing.js'
+import { TaskRanking } from './stops/task-ranking.js'
 import { isServing, nodeIsGone } from './task-predicates.js'
 
 /** Returns a human-readable reason, or undefined if nothing delays the task. */
@@ -30,9 +30,9 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   if (task.observed === 'preparing' && waitsForData(task)) return undefined
   const before = [...view.tasksOfSlot(task.service, task.slot)].filter(({ generation }) => generation < task.generation)
   const incumbent = before.find((each) => isServing(each) && !nodeIsGone(view, each))
-  const standings = standingsOf(view, task, silence, nowMs)
+  const ranking = rankingOf(view, task, silence, nowMs)
   if (incumbent !== undefined) {
-    const decision = standings && evaluateStops(standings, [incumbent], 'replace')
+    const decision = ranking && evaluateStops(ranking, [incumbent], 'replace')
     return decision?.awaited === undefined ? 'waits for its turn to replace the task before it' : decision.reason
   }
   const [unfenced] = before
@@ -57,16 +57,16 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
     : `waits for the one before it to stop, ${inTime} at most`
 }
 
-function standingsOf(view: View, task: Task, { reports = instantReports }: Silence, nowMs: number): Standings | undefined {
+function rankingOf(view: View, task: Task, { reports = instantReports }: Silence, nowMs: number): TaskRanking | undefined {
   const service = view.service(task.service)
-  return service && new Standings(view, service, nowMs, reports)
+  return service && new TaskRanking(view, service, nowMs, reports)
 }
 
 function scaleDownText(view: View, task: Task, silence: Silence, nowMs: number): string | undefined {
-  const standings = standingsOf(view, task, silence, nowMs)
-  if (standings === undefined || standings.spec.mode.isGlobal || standings.spec.mode.job !== undefined) return undefined
+  const ranking = rankingOf(view, task, silence, nowMs)
+  if (ranking === undefined || ranking.spec.mode.isGlobal || ranking.spec.mode.job !== undefined) return undefined
   const slots = new Set([...view.tasksOfService(task.service)].filter(isServing).map(({ slot }) => slot))
-  const wait = slots.size > standings.spec.mode.replicas ? reportWaitOf(standings) : undefined
+  const wait = slots.size > ranking.spec.mode.replicas ? reportWaitOf(ranking) : undefined
   return wait && `the scale-down ${wait.reason}`
 }
 

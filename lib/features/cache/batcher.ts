@@ -22,7 +22,7 @@ import { callClockOf, type HolderDeps } from '../coordination/deps.js'
 
 export type BatcherDeps = Pick<HolderDeps, 'caller' | 'clock' | 'callClock' | 'logger' | 'busy'>
 
-export interface Patience {
+export interface CallLimits {
   readonly requestId: string
   readonly deadlineMs: number
   readonly endMs: number
@@ -33,7 +33,7 @@ export interface Patience {
 
 interface Waiting {
   readonly op: CacheOp
-  readonly patience: Patience
+  readonly limits: CallLimits
   readonly resolve: (result: CacheResult) => void
   readonly reject: (error: unknown) => void
   /** The tick at which it was submitted. */
@@ -68,7 +68,7 @@ export class Batcher {
     this.clock = callClockOf(deps)
   }
 
-  async send<Op extends CacheOp>(op: Op, patience: Patience): Promise<CacheResults[Op['op']]> {
+  async send<Op extends CacheOp>(op: Op, limits: CallLimits): Promise<CacheResults[Op['op']]> {
     if (this.#waiting.length >= waitingMax.ops || this.#waitingBytes + bytesOf(op) > waitingMax.bytes) {
       await pause(this.clock, busyPauseMs)
       if (mayMiss(op)) return null
@@ -76,7 +76,7 @@ export class Batcher {
       throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'calls' })
     }
     const result = await new Promise<CacheResult>((resolve, reject) => {
-      this.#waiting.push({ op, patience, resolve, reject, tick: this.#tick, isSettled: false, isInDoubt: false })
+      this.#waiting.push({ op, limits, resolve, reject, tick: this.#tick, isSettled: false, isInDoubt: false })
       this.#waitingBytes += bytesOf(op)
       if (!this.#isDraining) void this.#drain()
     })
@@ -140,7 +140,7 @@ export class Batcher {
   #requestOf(batch: readonly Waiting[]): CacheBatch {
     const ops = batch.map(({ op, isInDoubt }): CacheOp => (op.op === 'set' && isInDoubt ? { op: 'delete', key: op.key } : op))
     if (this.#pass === undefined) return { ops }
-    const endMs = Math.min(...batch.filter((_, at) => ops[at]?.op === 'set').map(({ patience }) => patience.endMs))
+    const endMs = Math.min(...batch.filter((_, at) => ops[at]?.op === 'set').map(({ limits }) => limits.endMs))
     return { ops, pass: { id: this.#pass.id, ageMsMax: Number.isFinite(endMs) ? endMs - this.#pass.receivedMs : 0 } }
   }
 
@@ -180,7 +180,7 @@ export class Batcher {
     this.#tick++
     for (const each of this.#waiting) {
       const isSilent = this.#tick - Math.max(each.tick, this.#lastResponseTick) >= silentTicksMax
-      if (isSilent && each.patience.isHasty && mayMiss(each.op)) settle(each, null)
+      if (isSilent && each.limits.isHasty && mayMiss(each.op)) settle(each, null)
       this.#endIfOver(each, nowMs)
     }
     this.#dropSettled()
@@ -188,21 +188,21 @@ export class Batcher {
 
   /** The caller of an aborted operation has been rejected already. */
   #endIfOver(waiting: Waiting, nowMs: number): void {
-    const { signal, endMs } = waiting.patience
+    const { signal, endMs } = waiting.limits
     if (waiting.isSettled || (nowMs < endMs && !signal?.aborted)) return
     if (signal?.aborted || mayMiss(waiting.op)) settle(waiting, null)
     else fail(waiting, this.#lateError(waiting))
   }
 
-  #lateError({ op: { op }, patience, isInDoubt }: Waiting): unknown {
+  #lateError({ op: { op }, limits, isInDoubt }: Waiting): unknown {
     const cause = this.#failure
     if (isInDoubt && op !== 'keys') {
-      const message = `cache.${op}: no leader responded within ${patience.deadlineMs} ms; the old value may still be readable, so try again`
-      return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId: patience.requestId }, { cause })
+      const message = `cache.${op}: no leader responded within ${limits.deadlineMs} ms; the old value may still be readable, so try again`
+      return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId: limits.requestId }, { cause })
     }
     if (cause !== undefined && retryClassOf(cause) !== 'unknown') return cause
-    const message = `cache.${op}: no leader responded within ${patience.deadlineMs} ms; try again`
-    return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'cache', timeoutMs: patience.deadlineMs }, { cause })
+    const message = `cache.${op}: no leader responded within ${limits.deadlineMs} ms; try again`
+    return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'cache', timeoutMs: limits.deadlineMs }, { cause })
   }
 
   #dropSettled(): void {

@@ -10,7 +10,7 @@ import type { CacheOp, KeyCursor } from '../../model/apps/cache.js'
 import { headOf, invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { holderOf } from '../coordination/holder.js'
-import { Batcher, type BatcherDeps, type Patience } from './batcher.js'
+import { Batcher, type BatcherDeps, type CallLimits } from './batcher.js'
 import { checkedKey, checkedKeys, checkedName, lifetimeOf, packed } from './input.js'
 import type { Cache, CacheCall, CacheDefaults } from './types.js'
 
@@ -77,23 +77,23 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime:
   sharedByDeps.set(deps, shared)
   const { batcher } = shared
   const scope = `${name}/`
-  const patienceOf = (call: string, o: CacheCall | undefined, own?: readonly string[]): Patience => {
+  const limitsOf = (call: string, o: CacheCall | undefined, own?: readonly string[]): CallLimits => {
     const { requestId, deadlineMs, signal } = headOf(call, o, own)
     return { requestId, deadlineMs, endMs: batcher.clock.now() + deadlineMs, isHasty: o?.deadlineMs === undefined, signal }
   }
-  const send = <Op extends CacheOp>(op: Op, patience: Patience) => unlessAborted(batcher.send(op, patience), patience)
+  const send = <Op extends CacheOp>(op: Op, limits: CallLimits) => unlessAborted(batcher.send(op, limits), limits)
   const sendEach = <Name extends 'get' | 'delete'>(op: Name, keys: readonly string[], o: CacheCall | undefined) => {
     const call = `cache.${op}Many`
-    const patience = patienceOf(call, o)
-    const results = checkedKeys(call, keys).map((key) => batcher.send({ op, key: scope + key }, patience))
-    return unlessAborted(Promise.all(results), patience)
+    const limits = limitsOf(call, o)
+    const results = checkedKeys(call, keys).map((key) => batcher.send({ op, key: scope + key }, limits))
+    return unlessAborted(Promise.all(results), limits)
   }
   const read = (bytes: Uint8Array | null) => unpackData(bytes ?? undefined) as Value | undefined
   async function* keys(input: string, o: CacheCall | undefined): AsyncGenerator<string> {
     const prefix = scope + checkedKey('cache.keys', input)
     let cursor: KeyCursor | undefined
     do {
-      const page = await send({ op: 'keys', prefix, ...(cursor && { cursor }) }, patienceOf('cache.keys', o))
+      const page = await send({ op: 'keys', prefix, ...(cursor && { cursor }) }, limitsOf('cache.keys', o))
       for (const key of page?.keys ?? []) yield key.slice(scope.length)
       cursor = page?.next
     } while (cursor !== undefined)
@@ -101,26 +101,26 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime:
 
   return {
     name,
-    get: async (key, o) => read(await send({ op: 'get', key: scope + checkedKey('cache.get', key) }, patienceOf('cache.get', o))),
+    get: async (key, o) => read(await send({ op: 'get', key: scope + checkedKey('cache.get', key) }, limitsOf('cache.get', o))),
     getMany: async (keys, o) => (await sendEach('get', keys, o)).map(read),
     async set(input, data, o) {
-      const [key, patience] = [scope + checkedKey('cache.set', input), patienceOf('cache.set', o, writeOptions)]
+      const [key, limits] = [scope + checkedKey('cache.set', input), limitsOf('cache.set', o, writeOptions)]
       const lifetime = { ...usualLifetime, ...lifetimeOf('cache.set', o) }
       const value = packed('cache.set', data)
-      if (value !== undefined) return (await send({ op: 'set', key, value, ...lifetime }, patience)) === true
-      await send({ op: 'delete', key }, patience)
+      if (value !== undefined) return (await send({ op: 'set', key, value, ...lifetime }, limits)) === true
+      await send({ op: 'delete', key }, limits)
       return false
     },
     async getOrSet(input, load, o) {
       const call = 'cache.getOrSet'
-      const [key, patience] = [scope + checkedKey(call, input), patienceOf(call, o, writeOptions)]
+      const [key, limits] = [scope + checkedKey(call, input), limitsOf(call, o, writeOptions)]
       const lifetime = { ...usualLifetime, ...lifetimeOf(call, o) }
       if (typeof load !== 'function') throw invalidOption('load', `${call}: expected a function that loads the value`, undefined)
       const deadlineMs = o?.deadlineMs
       rejectGenerator(`${call}: load`, load)
       const cohort = shared.cohorts.get(key) ?? { waiting: 0 }
       if (cohort.waiting++ === 0) shared.cohorts.set(key, cohort)
-      const ticket = await send({ op: 'reserve', key }, patience).finally(() => {
+      const ticket = await send({ op: 'reserve', key }, limits).finally(() => {
         if (--cohort.waiting === 0) closeCohort(shared, key, cohort)
       })
       if (ticket !== null && typeof ticket !== 'string') return read(ticket) as Value
@@ -131,21 +131,21 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime:
         const value = packed(call, data)
         if (value === undefined) return () => data
         // Other callers may share this load, so the signal does not apply. They all want the value even if it cannot be stored.
-        const forFill = patienceOf(call, { deadlineMs })
+        const forFill = limitsOf(call, { deadlineMs })
         if (ticket !== null) await batcher.send({ op: 'fill', key, value, ticket, ...lifetime }, forFill).catch(() => undefined)
         return () => read(value)
       }
       // A load may have read its data before a write. Later callers share it only if the leader has just confirmed its ticket.
       const loaded = ticket === null ? cohortLoad(shared, key, cohort, loadAndFill) : sharedLoad(shared, ticket, loadAndFill)
-      return (await unlessAborted(loaded, patience))() as Value
+      return (await unlessAborted(loaded, limits))() as Value
     },
     async delete(key, o) {
-      return (await send({ op: 'delete', key: scope + checkedKey('cache.delete', key) }, patienceOf('cache.delete', o))) === true
+      return (await send({ op: 'delete', key: scope + checkedKey('cache.delete', key) }, limitsOf('cache.delete', o))) === true
     },
     deleteMany: async (keys, o) => (await sendEach('delete', keys, o)).filter(Boolean).length,
     async clear(input = '', o = undefined) {
-      const [prefix, patience] = [scope + checkedKey('cache.clear', input), patienceOf('cache.clear', o)]
-      for (let hasMore = true; hasMore; ) hasMore = (await send({ op: 'clear', prefix }, patience)) === true
+      const [prefix, limits] = [scope + checkedKey('cache.clear', input), limitsOf('cache.clear', o)]
+      for (let hasMore = true; hasMore; ) hasMore = (await send({ op: 'clear', prefix }, limits)) === true
     },
     keys: (input = '', o = undefined) => keys(input, copyInput(o)),
   }
@@ -178,6 +178,6 @@ async function join({ loader, done }: Load, { clock }: Batcher): Load['done'] {
   return await done
 }
 
-function unlessAborted<T>(work: Promise<T>, { signal }: Patience): Promise<T> {
+function unlessAborted<T>(work: Promise<T>, { signal }: CallLimits): Promise<T> {
   return signal === undefined ? work : abortable(work, signal, 'cache')
 }

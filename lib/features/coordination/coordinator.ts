@@ -203,19 +203,19 @@ export class Coordinator {
 
   /**
    * Lets jobs and cron runs finish. Then aborts all work and locks, waits for the work to settle and the locks to be released, then ends the leases. Never rejects. Idempotent.
-   * @param deserted Aborts when too few managers remain to respond.
+   * @param quorumGone Aborts when too few managers remain to respond.
    * @param together The coordinators of the process's namespaces, which stop now too. Their work may hold this one's locks.
    */
-  stop(deserted?: AbortSignal, together: readonly Coordinator[] = []): Promise<void> {
-    this.#stopped ??= this.#stop(deserted, together)
+  stop(quorumGone?: AbortSignal, together: readonly Coordinator[] = []): Promise<void> {
+    this.#stopped ??= this.#stop(quorumGone, together)
     return this.#stopped
   }
 
-  async #stop(deserted: AbortSignal | undefined, together: readonly Coordinator[]): Promise<void> {
+  async #stop(quorumGone: AbortSignal | undefined, together: readonly Coordinator[]): Promise<void> {
     const { jobs, runs } = this.finishWork(Number.POSITIVE_INFINITY)
     if (jobs.length + runs.length > 0) {
       // Without a quorum, no completion could commit.
-      const unlisten = whenAborted(deserted, () => this.finishWork(0))
+      const unlisten = whenAborted(quorumGone, () => this.finishWork(0))
       void Promise.all([...jobs, ...runs]).then(unlisten)
     }
     if (jobs.length > 0) await Promise.all(jobs)
@@ -237,13 +237,13 @@ export class Coordinator {
     // Aborted work may have needed a lock to finish. From here on, no lock is granted.
     this.#locks.rejectFurther(stopped('lock'))
     await this.#locks.abortHeld(stopped('lock'))
-    await this.#briefly(released, deserted)
-    await this.#briefly(this.#pool.close(stopped('lease')), deserted)
+    await this.#briefly(released, quorumGone)
+    await this.#briefly(this.#pool.close(stopped('lease')), quorumGone)
   }
 
-  async #briefly(response: Promise<unknown>, deserted: AbortSignal | undefined): Promise<void> {
+  async #briefly(response: Promise<unknown>, quorumGone: AbortSignal | undefined): Promise<void> {
     const done = new AbortController()
-    await Promise.race([response, pause(this.#deps.clock, farewellMs, anySignal([done.signal, deserted ?? done.signal]))])
+    await Promise.race([response, pause(this.#deps.clock, farewellMs, anySignal([done.signal, quorumGone ?? done.signal]))])
     done.abort()
   }
 

@@ -207,7 +207,7 @@ export class DutyRunner {
   async #takeTurns(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.deps
     let failures = 0
-    /** The last rejection that waiting alone does not cure. */
+    /** The last rejection that waiting alone does not fix. */
     let rejection: string | undefined
     while (!signal.aborted) {
       try {

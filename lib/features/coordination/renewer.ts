@@ -234,10 +234,10 @@ class Renewer implements LeaseRenewal {
   }
 
   #expire(): void {
-    const cure = this.#deps.isInThread
+    const hint = this.#deps.isInThread
       ? 'check the managers and the network'
       : 'if this process was only busy, raise leaseMs or set thread: true'
-    this.#lose(`it was not renewed within ${this.ttlMs} ms; ${cure}`)
+    this.#lose(`it was not renewed within ${this.ttlMs} ms; ${hint}`)
   }
 
   #lose(reason: string): void {

@@ -5,7 +5,7 @@ import type { TaskTemplate } from '../../model/spec/service.js'
 import type { EngineCalls, RegistryAnswer } from '../../runtime/drivers/engine-store.js'
 
 /** What each engine has under the tag, by node name. */
-export type Holdings = ReadonlyMap<string, EngineCalls['findImage'][1]>
+export type ImagesByNode = ReadonlyMap<string, EngineCalls['findImage'][1]>
 
 export type Pin = Pick<TaskTemplate, 'image' | 'localImage'>
 
@@ -14,14 +14,14 @@ export function isPinned({ image, localImage }: Pin): boolean {
 }
 
 /** True if some engine has the image, and no engine got it from a registry or pushed it to one. */
-export function isHomemade(holdings: Holdings): boolean {
-  const local = [...holdings.values()]
+export function isHomemade(nodeImages: ImagesByNode): boolean {
+  const local = [...nodeImages.values()]
   return local.some(({ id }) => id !== undefined) && local.every(({ digest }) => digest === undefined)
 }
 
 /** The digests that an engine would report also for an image that no registry has ever seen. */
-export function unprovenDigests(holdings: Holdings): readonly string[] {
-  return [...new Set([...holdings.values()].flatMap((local) => (isUnproven(local) && local.digest) || []))]
+export function unprovenDigests(nodeImages: ImagesByNode): readonly string[] {
+  return [...new Set([...nodeImages.values()].flatMap((local) => (isUnproven(local) && local.digest) || []))]
 }
 
 /** The registry's digest that all holders have under the tag. */
@@ -40,14 +40,16 @@ export interface Deployed {
  * The unproven digests of images that were created after the deploy. Such an image is no stale copy of the tag, so it counts as a
  * build while the registry cannot tell. The time of tagging would not do, because skein's own marks renew that time.
  */
-export function rebuiltDigests(holdings: Holdings, { digest, atMs }: Deployed): readonly string[] {
-  return unprovenDigests(new Map([...holdings].filter(([, local]) => local.digest !== digest && (local.createdAtMs ?? 0) > atMs)))
+export function rebuiltDigests(nodeImages: ImagesByNode, { digest, atMs }: Deployed): readonly string[] {
+  return unprovenDigests(
+    new Map([...nodeImages].filter(([, local]) => local.digest !== digest && (local.createdAtMs ?? 0) > atMs)),
+  )
 }
 
-/** The holdings without the digests that the registry does not have. */
-export function withoutDigests(holdings: Holdings, unknown: readonly string[]): Holdings {
+/** The nodes' images without the digests that the registry does not have. */
+export function withoutDigests(nodeImages: ImagesByNode, unknown: readonly string[]): ImagesByNode {
   return new Map(
-    [...holdings].map(([node, { digest, ...local }]) => [
+    [...nodeImages].map(([node, { digest, ...local }]) => [
       node,
       digest === undefined || unknown.includes(digest) ? local : { ...local, digest },
     ]),
@@ -76,14 +78,14 @@ export function digestOfTag(image: string, pinned: readonly (string | undefined)
 export function choosePin(
   image: string,
   registry: RegistryAnswer | undefined,
-  holdings: Holdings,
+  nodeImages: ImagesByNode,
   was: Pin = {},
   known?: string,
 ): Pin | undefined {
   if (registry?.type === 'found') return { image: `${image}@${registry.digest}` }
-  const local = [...holdings.values()].filter(({ id }) => id !== undefined)
+  const local = [...nodeImages.values()].filter(({ id }) => id !== undefined)
   const running = digestOfTag(image, [was.image])
-  if (!isHomemade(holdings)) {
+  if (!isHomemade(nodeImages)) {
     // An engine's copy of the tag may be older than what runs. An outage of the registry must not cause a downgrade.
     const isAway = registry === undefined || registry.type === 'unreachable'
     // The tasks of a bare tag run the engines' copy already, and a pin would only replace them.
@@ -94,22 +96,22 @@ export function choosePin(
       return local.length > 0 && local.every(({ digest }) => digest === running) ? { image: `${image}@${running}` } : undefined
   }
   if (local.length === 0) return undefined
-  if (was.localImage?.name === image && isUnchanged(was.localImage, holdings)) return { image, localImage: was.localImage }
+  if (was.localImage?.name === image && isUnchanged(was.localImage, nodeImages)) return { image, localImage: was.localImage }
   const isPulled = local.every((each) => each.digest !== undefined && !isUnproven(each) && each.digest === local[0]?.digest)
   if (isPulled && registry?.type !== 'missing') return { image: `${image}@${local[0]?.digest}` }
-  const ids = Object.fromEntries([...holdings].map(([node, { id = '' }]) => [node, id]))
+  const ids = Object.fromEntries([...nodeImages].map(([node, { id = '' }]) => [node, id]))
   return { image, localImage: { name: image, ids } }
 }
 
-/** For holdings of nodes that cannot run the service. Their copies must not replace the local image of a node that is away. */
-export function withoutStandIns(image: string, holdings: Holdings, { localImage }: Pin = {}): Holdings {
-  if (localImage?.name !== image) return holdings
-  return new Map([...holdings].filter(([node]) => Object.hasOwn(localImage.ids, node)))
+/** For images on nodes that cannot run the service. Their copies must not replace the local image of a node that is away. */
+export function withoutStandIns(image: string, nodeImages: ImagesByNode, { localImage }: Pin = {}): ImagesByNode {
+  if (localImage?.name !== image) return nodeImages
+  return new Map([...nodeImages].filter(([node]) => Object.hasOwn(localImage.ids, node)))
 }
 
 /** Nodes that joined or left since the last deploy do not count as a change. After a move to other nodes, their ids decide. */
-function isUnchanged({ ids }: LocalImage, holdings: Holdings): boolean {
-  const known = [...holdings].filter(([node]) => Object.hasOwn(ids, node))
-  if (known.length === 0) return [...holdings.values()].every(({ id }) => id === undefined || Object.values(ids).includes(id))
+function isUnchanged({ ids }: LocalImage, nodeImages: ImagesByNode): boolean {
+  const known = [...nodeImages].filter(([node]) => Object.hasOwn(ids, node))
+  if (known.length === 0) return [...nodeImages.values()].every(({ id }) => id === undefined || Object.values(ids).includes(id))
   return known.some(([, { id }]) => id !== undefined) && known.every(([node, { id = '' }]) => ids[node] === id)
 }

@@ -9,7 +9,7 @@ import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, registryEr
 import { abilitiesOf, driverOf } from '../../model/nodes/driver-abilities.js'
 import { declarationsIn } from '../../model/nodes/driver-status.js'
 import type { Node } from '../../model/nodes/node.js'
-import { ownImageObjection } from '../../model/spec/remote-needs.js'
+import { ownImageViolation } from '../../model/spec/remote-needs.js'
 import type { Service, ServiceSpec } from '../../model/spec/service.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
 import { invalid } from '../../model/validate.js'
@@ -20,7 +20,7 @@ import {
   choosePin,
   type Deployed,
   digestOfTag,
-  type Holdings,
+  type ImagesByNode,
   isHomemade,
   isPinned,
   rebuiltDigests,
@@ -64,7 +64,7 @@ export async function findImagePin(
   if (stored !== undefined && can.store) return { spec: { ...spec, task: stored } }
   if (stored !== undefined && can.remote) {
     // A stranger's image of the same name on Docker Hub must not run in its place.
-    const { path, why } = ownImageObjection(spec)
+    const { path, why } = ownImageViolation(spec)
     throw invalid(path, why, image)
   }
   if (isPinned(spec.task)) return { spec }
@@ -78,7 +78,7 @@ export async function findImagePin(
   const hasCopy = can.remote || known !== undefined || found.some(({ response }) => response.id !== undefined)
   const local = new Map(found.map(({ node, response }) => [node.name, response]))
   const withinMs = registryMs[isHomemade(local) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
-  const { holdings, response } = await lookUpImage(image, local, (reference) =>
+  const { nodeImages, response } = await lookUpImage(image, local, (reference) =>
     queryRegistry(
       deps,
       namespace,
@@ -88,8 +88,8 @@ export async function findImagePin(
     ),
   )
   const was = store.view().serviceByName(spec.name, namespace)?.spec.task
-  const rebuilt = known === undefined ? [] : rebuiltDigests(holdings, known)
-  const usable = suitable.length > 0 ? holdings : withoutStandIns(image, holdings, was)
+  const rebuilt = known === undefined ? [] : rebuiltDigests(nodeImages, known)
+  const usable = suitable.length > 0 ? nodeImages : withoutStandIns(image, nodeImages, was)
   const pin = choosePin(image, response, withoutDigests(usable, rebuilt), was, known?.digest)
   const pinned = { ...spec, task: { ...task, ...pin } }
   if (response?.type === 'found' || (response === undefined && (pin !== undefined || targets.length === 0)))
@@ -128,8 +128,8 @@ export async function findLocalPin(deps: ImageDeps, spec: ServiceSpec, { namespa
   if (digest === undefined) return spec
   const pinned = `${image}@${digest}`
   const was = store.view().serviceByName(spec.name, namespace)?.spec.task
-  const holdings = new Map(found.map(({ node, response }) => [node.name, response]))
-  const needsProof = was?.image !== pinned && unprovenDigests(holdings).length > 0
+  const nodeImages = new Map(found.map(({ node, response }) => [node.name, response]))
+  const needsProof = was?.image !== pinned && unprovenDigests(nodeImages).length > 0
   // An image that was built here has a digest too in containerd's store. The usual look-up tells how to pin it.
   const proof = needsProof ? await queryRegistry(deps, namespace, pinned, nodes, registryMs.pulled) : undefined
   return needsProof && proof?.type !== 'found' ? spec : { ...spec, task: { ...spec.task, image: pinned } }
@@ -138,19 +138,19 @@ export async function findLocalPin(deps: ImageDeps, spec: ServiceSpec, { namespa
 /** A stranger's image of the same name on Docker Hub must not replace an image that was built here. */
 async function lookUpImage(
   image: string,
-  local: Holdings,
+  local: ImagesByNode,
   lookUp: (reference: string) => Promise<RegistryAnswer | undefined>,
-): Promise<{ readonly holdings: Holdings; readonly response: RegistryAnswer | undefined }> {
-  if (parseImage(image).namesRegistry) return { holdings: local, response: await lookUp(image) }
+): Promise<{ readonly nodeImages: ImagesByNode; readonly response: RegistryAnswer | undefined }> {
+  if (parseImage(image).namesRegistry) return { nodeImages: local, response: await lookUp(image) }
   // An image came from Docker Hub if the Hub has its digest.
   const digests = unprovenDigests(local)
   const proofs = await Promise.all(digests.map((digest) => lookUp(`${image}@${digest}`)))
-  const holdings = withoutDigests(
+  const nodeImages = withoutDigests(
     local,
     digests.filter((_, at) => proofs[at]?.type === 'missing' || proofs[at]?.type === 'denied'),
   )
-  if (isHomemade(holdings)) return { holdings, response: undefined }
-  return { holdings, response: proofs.find((proof) => proof?.type === 'unreachable') ?? (await lookUp(image)) }
+  if (isHomemade(nodeImages)) return { nodeImages, response: undefined }
+  return { nodeImages, response: proofs.find((proof) => proof?.type === 'unreachable') ?? (await lookUp(image)) }
 }
 
 /** Looks in the namespace's services, the latest first, and then in their earlier versions. The named service leads both parts. */

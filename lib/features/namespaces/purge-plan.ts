@@ -25,7 +25,7 @@ type Step = (view: View, namespace: string, wallMs: number) => readonly Op[] | '
  * - `follows`: the row goes with a row of another kind, or with `namespace.remove`.
  * - `cluster`: the row belongs to no namespace, or outlives it.
  */
-const fates: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
+const handlingByKind: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
   service: (view, namespace) => first(view.servicesIn(namespace)).map(({ id }) => ({ op: 'service.retire', id })),
   transfer: (view, namespace) =>
     first([...view.transfers()].filter((each) => each.namespace === namespace)).map((each) =>
@@ -112,8 +112,8 @@ const fates: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
 
 /** Empty when only volumes can be left. `wait`: tasks are still stopping. */
 export function nextPurgeOps(view: View, namespace: string, wallMs: number): ReturnType<Step> {
-  for (const fate of Object.values(fates)) {
-    const ops = typeof fate === 'function' ? fate(view, namespace, wallMs) : []
+  for (const handling of Object.values(handlingByKind)) {
+    const ops = typeof handling === 'function' ? handling(view, namespace, wallMs) : []
     if (ops === 'wait' || ops.length > 0) return ops
   }
   return []

@@ -55,7 +55,7 @@ export class ProblemMonitor {
     try {
       return record && (JSON.parse(Buffer.from(this.#deps.openSecret(record)).toString()) as WebhookSpec)
     } catch {
-      // Its deliveries fail with that reason, and setting the webhook again mends it.
+      // Its deliveries fail with that reason, and setting the webhook again fixes it.
       return undefined
     }
   }

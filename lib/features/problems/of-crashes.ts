@@ -9,7 +9,7 @@ import { ranAtMostMs, settledMs, type Task, taskId } from '../../model/tasks/tas
 import { hasReason, taskText } from '../../model/tasks/task-status.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { View } from '../../protocol/store/view.js'
-import { hasCrashed, isServer, slotsRead } from './slot-troubles.js'
+import { hasCrashed, isServer, slotsRead } from './slot-problems.js'
 
 const dayMs = 86_400_000
 /** For one slot, so that a large service is not listed for its size. The default task history holds five. */

@@ -41,8 +41,8 @@ function ofNode(context: ProblemContext, node: Node): Found | undefined {
   const common = { id: nodeProblemId(id), kind: 'node', severity: 'warning', node: id } as const
   const subject = `${isManager ? 'Manager' : 'Node'} ${name}`
   const isSilent = context.isSilent(node)
-  const isUnheard = state === 'unknown' && context.nowMs - stateAtMs < newLeaderMs
-  if ((state === 'ready' || isUnheard) && !isSilent) {
+  const isUnreported = state === 'unknown' && context.nowMs - stateAtMs < newLeaderMs
+  if ((state === 'ready' || isUnreported) && !isSilent) {
     if (isStalled(context.load(id))) return { ...common, ...ofStall(context, node) }
     const detail = driverTroubles(node)
     const remedy = `fix the cause on ${name}; skein doctor --host ${name} checks it again`
@@ -67,7 +67,7 @@ function ofNode(context: ProblemContext, node: Node): Found | undefined {
     }
   const { voters, reachable } = context.quorum
   const isLast = isManager && context.leaderlessSinceMs === undefined && reachable < voters && 2 * (reachable - 1) <= voters
-  const hasRecord = state !== 'ready' && !isUnheard
+  const hasRecord = state !== 'ready' && !isUnreported
   const isShutDown = state === 'down' && node.shutdownAtMs !== undefined
   const diskError = context.diskError?.(id)
   const bringBack = isShutDown ? `wait for ${name} to boot and start its peer, or power it on` : `start the peer on ${name} again`
@@ -131,7 +131,7 @@ export function findQuorum(context: ProblemContext): readonly Found[] {
     : isLost
       ? 'The cluster has no quorum'
       : `${own} has no leader`
-  const doubt = isCutOff ? 'it cannot know whether the others are down or running without it; if they are down, ' : ''
+  const caveat = isCutOff ? 'it cannot know whether the others are down or running without it; if they are down, ' : ''
   const hasSleepers = [...view.services()].some(({ autoscaled }) => autoscaled?.replicas === 0)
   const who = silent.length === 0 ? '' : `: ${names} ${silent.length === 1 ? 'does' : 'do'} not respond`
   return [
@@ -141,7 +141,7 @@ export function findQuorum(context: ProblemContext): readonly Found[] {
       severity: 'critical',
       outage: true,
       title: `${state}${who}`,
-      detail: `${own} reaches ${quorum.reachable} of ${quorum.voters} managers, and needs ${needed}; ${doubt}running tasks continue, but nothing can be changed or replaced${hasSleepers ? ', and sleeping services cannot wake' : ''}`,
+      detail: `${own} reaches ${quorum.reachable} of ${quorum.voters} managers, and needs ${needed}; ${caveat}running tasks continue, but nothing can be changed or replaced${hasSleepers ? ', and sleeping services cannot wake' : ''}`,
       remedy: isLost
         ? `run skein status on ${names || 'the other managers'}; then fix the network of ${own}, or bring them back; if their addresses have changed, restart each peer with a join string that has the new addresses after the @; only if they are permanently lost, see skein raft recover`
         : "if no election succeeds within seconds, check the managers' CPU load, network, disks and logs",
@@ -162,7 +162,7 @@ const measureTitles = {
 } as const
 
 /** What `doctor` finds: the metrics that nodes report, and the last check of each host. */
-export function* findHosts(context: ProblemContext, troubled: ReadonlyMap<string, Found>): Generator<Found> {
+export function* findHosts(context: ProblemContext, nodeProblems: ReadonlyMap<string, Found>): Generator<Found> {
   for (const node of context.view.nodes()) {
     if (node.state === 'down' || context.isSilent(node)) continue
     const { id, name } = node
@@ -192,7 +192,7 @@ export function* findHosts(context: ProblemContext, troubled: ReadonlyMap<string
         isLive: true,
       }
     // A node whose neighbours are all silent cannot tell them from a firewall. Nor can one that reads their replies late.
-    if (load?.datagrams === false && troubled.size === 0 && !isLagging(load))
+    if (load?.datagrams === false && nodeProblems.size === 0 && !isLagging(load))
       yield {
         ...about('datagrams'),
         title: `UDP is blocked at ${name}`,

@@ -15,7 +15,7 @@ import { ofMigration } from './of-migrations.js'
 import { closedEverywhere, ofListener, ofReach } from './of-ports.js'
 import { endOfTasks, ofTasks } from './of-tasks.js'
 import { ofErrors } from './of-traffic.js'
-import { slotsForEach } from './slot-troubles.js'
+import { slotsForEach } from './slot-problems.js'
 
 /** A rollout may lack capacity for a moment, while a stopped task ends. */
 const stuckMs = 10_000

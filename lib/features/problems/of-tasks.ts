@@ -22,7 +22,7 @@ import { activeTransferOf } from '../../protocol/store/resources/transfer/querie
 import { boundVolumesOfTask, volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
 import { holdProblemIds } from '../volumes/disks/problems.js'
 import { ownerNodesHint, restoreHint } from '../volumes/transfers/data-hints.js'
-import { isServer, type SlotTrouble, slotsRead, troubleKinds, troublesOf } from './slot-troubles.js'
+import { isServer, type SlotProblem, slotProblemKinds, slotProblemsOf, slotsRead } from './slot-problems.js'
 
 /** How long tasks may start, while none serves and while others serve. The first is below the 10 s after which clients' failures need a cause. */
 const startMs = { alone: 5_000, beside: 120_000 } as const
@@ -41,23 +41,24 @@ export function ofTasks(
 ): Found | undefined {
   const { view, nowMs } = context
   const { desired, name } = presented
-  const { troubles, finished } = troublesOf(context, service, slotsMax, (node) => nodes.has(node))
+  const { slotProblems, finished } = slotProblemsOf(context, service, slotsMax, (node) => nodes.has(node))
   const isJob = presented.job !== undefined
   const away = awayTasks(context, service, nodes)
   const notReady = presented.running - (presented.ready ?? presented.running)
-  const unready = Math.max(notReady, troubles.filter(({ kind }) => kind === 'unhealthy').length)
+  const unready = Math.max(notReady, slotProblems.filter(({ kind }) => kind === 'unhealthy').length)
   const running = [...view.runningOfService(service.id).values()].reduce((sum, count) => sum + count, 0) - away.count
   const isShort = isJob || running + finished < desired
   const isOut = !isJob && desired > finished && running + away.mayServe <= notReady
-  const counts = ({ kind, sinceMs = nowMs, task, isOnTrial }: SlotTrouble): boolean => {
+  const counts = ({ kind, sinceMs = nowMs, task, isOnTrial }: SlotProblem): boolean => {
     if (isOnTrial) return away.count === 0
     if (kind === 'unhealthy' || kind === 'looping') return true
     if (kind === 'pending' && nowMs - sinceMs >= placementGraceMs && context.waitsFor(task) !== undefined) return isShort
     if (kind === 'pending' || kind === 'starting') return isShort && nowMs - sinceMs >= (isOut ? startMs.alone : startMs.beside)
     return isShort
   }
-  const order = ({ kind, isOnTrial }: SlotTrouble): number => (isOnTrial ? troubleKinds.length : troubleKinds.indexOf(kind))
-  const worst = troubles.sort((a, b) => order(a) - order(b)).find(counts)
+  const order = ({ kind, isOnTrial }: SlotProblem): number =>
+    isOnTrial ? slotProblemKinds.length : slotProblemKinds.indexOf(kind)
+  const worst = slotProblems.sort((a, b) => order(a) - order(b)).find(counts)
   const isAway = away.count > 0 && running < desired
   if (worst === undefined && !isAway) return isOut || running === 0 ? ofOutage(context, service, presented) : undefined
   const isOfNodes = worst === undefined || worst.kind === 'node'
@@ -70,7 +71,7 @@ export function ofTasks(
       : `${subject} ${isAway && context.leaderlessSinceMs !== undefined ? 'is known to run' : 'runs'} ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${presented.ready === undefined ? 'healthy' : 'ready'}`}`
   const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(context, name, worst)
   const holds = worst === undefined ? [] : holdProblemIds(context, worst.task)
-  const isLoopOfAll = troubles.filter(({ kind }) => kind === 'looping').length >= running
+  const isLoopOfAll = slotProblems.filter(({ kind }) => kind === 'looping').length >= running
   const failsClients = isOut && !isFirstStart(service, worst, nowMs)
   return {
     id: tasksProblemId(service.id),
@@ -123,9 +124,9 @@ export function endOfTasks(context: ProblemContext, id: string): ProblemOutcome 
     if (asleep) return closed('the service has gone to sleep')
     if (job?.state === 'succeeded') return recovered
     if (job !== undefined && job.state !== 'running') return closed('the run has ended without success')
-    const { troubles, finished } = troublesOf(context, service, slotsRead.most, () => false)
+    const { slotProblems, finished } = slotProblemsOf(context, service, slotsRead.most, () => false)
     // The finder leaves the tasks of a troubled node to that node's entry.
-    const hidden = troubles.find(({ kind }) => kind === 'unhealthy' || kind === 'looping')
+    const hidden = slotProblems.find(({ kind }) => kind === 'unhealthy' || kind === 'looping')
     if (hidden !== undefined) return unknown('its node has a problem', nodeProblemId(hidden.task.node ?? ''))
     if (ready >= (job === undefined ? desired : 1)) return recovered
     if (job === undefined && ready + finished >= desired) return closed('its tasks have exited with 0')
@@ -134,17 +135,17 @@ export function endOfTasks(context: ProblemContext, id: string): ProblemOutcome 
 }
 
 /** A new service that pulls its image or warms up has no clients to fail yet. */
-function isFirstStart({ provenVersion, rollout }: Service, worst: SlotTrouble | undefined, nowMs: number): boolean {
+function isFirstStart({ provenVersion, rollout }: Service, worst: SlotProblem | undefined, nowMs: number): boolean {
   if (provenVersion !== undefined || rollout !== undefined || worst?.kind !== 'starting') return false
   return worst.task.generation === 1 && nowMs - (worst.sinceMs ?? nowMs) < startMs.beside
 }
 
 /** The tasks that are on record as running on nodes that do not respond. `mayServe` counts those that are not known to be gone. */
-function awayTasks({ view, isSilent }: ProblemContext, { id }: Service, troubled: ReadonlyMap<string, Found>) {
+function awayTasks({ view, isSilent }: ProblemContext, { id }: Service, nodeProblems: ReadonlyMap<string, Found>) {
   const away = { count: 0, mayServe: 0, nodes: [] as string[] }
-  if (troubled.size === 0) return away
+  if (nodeProblems.size === 0) return away
   for (const [at, count] of view.runningOfService(id)) {
-    const node = troubled.has(at) ? view.node(at) : undefined
+    const node = nodeProblems.has(at) ? view.node(at) : undefined
     if (node === undefined || (node.state === 'ready' && !isSilent(node))) continue
     away.count += count
     if (node.state !== 'down' || hasNodeReason(node, 'stopped-keeping-tasks')) away.mayServe += count
@@ -155,7 +156,7 @@ function awayTasks({ view, isSilent }: ProblemContext, { id }: Service, troubled
 }
 
 /** `ways` are the ways out for a task that cannot reach its data. */
-function explain(context: ProblemContext, service: string, { kind, task }: SlotTrouble) {
+function explain(context: ProblemContext, service: string, { kind, task }: SlotProblem) {
   const { view, nowMs } = context
   const name = `${service}.${task.slot}`
   const where = task.node === undefined ? '' : ` on ${view.node(task.node)?.name ?? task.node}`

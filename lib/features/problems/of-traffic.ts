@@ -23,12 +23,12 @@ const shareOfErrors = { warning: 0.05, critical: 0.5, ofFew: 0.25 } as const
 /** After this time without a request, earlier errors no longer tell the present state. */
 const silentMs = 60_000
 
-/** @param troubled The nodes that have a problem, by id. */
+/** @param nodeProblems The nodes that have a problem, by id. */
 export function ofErrors(
   context: ProblemContext,
   service: Service,
   presented: PublicService,
-  troubled: ReadonlyMap<string, Found>,
+  nodeProblems: ReadonlyMap<string, Found>,
 ): Found | undefined {
   const [{ view }, { id, spec }] = [context, service]
   const sample = recentErrors(context, id) ?? lastErrors(context, presented)
@@ -39,7 +39,7 @@ export function ofErrors(
   const share = errors / requests
   const hosts = [...new Set(spec.routes?.flatMap(({ host }) => host ?? []))]
   const numbers = `${Math.round(100 * share)} % of ${requests} recent requests`
-  const nodes = troubled.size === 0 ? [] : [...view.runningOfService(id).keys()].filter((node) => troubled.has(node))
+  const nodes = nodeProblems.size === 0 ? [] : [...view.runningOfService(id).keys()].filter((node) => nodeProblems.has(node))
   const isCut = (node: string, from = ''): boolean => view.runningOfService(id).has(node) || view.runningOfService(id).has(from)
   const undialled = [...view.nodes()].flatMap((node) => {
     const dial = context.dialOf(node.id)

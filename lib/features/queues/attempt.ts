@@ -289,9 +289,9 @@ export class Attempt {
     return { outcome: isFinal(thrown) ? 'final' : 'failed', error: errorText(thrown), ...(stack && { stack }) }
   }
 
-  #abortedEnding(remark = ''): Ending {
+  #abortedEnding(suffix = ''): Ending {
     if (this.#aborted?.cause !== 'timeout') return { outcome: 'released' }
-    return { outcome: 'timeout', error: errorText(messageOf(this.#aborted.reason) + remark) }
+    return { outcome: 'timeout', error: errorText(messageOf(this.#aborted.reason) + suffix) }
   }
 
   #end(ending: Ending): void {

@@ -41,14 +41,14 @@ export class Failures {
 
   async #failed(attempt: Attempt, failuresLeft: number | undefined): Promise<void> {
     const isDead = failuresLeft === undefined ? (await this.#storedError(attempt))?.isDead === true : failuresLeft === 1
-    await this.#tell(attempt, attempt.error, isDead)
+    await this.#report(attempt, attempt.error, isDead)
   }
 
   /** Only the job's record says whether its commit was refused. */
   async #checkCommit(attempt: Attempt): Promise<void> {
     const stored = await this.#storedError(attempt)
     if (stored?.reason === 'commit')
-      await this.#tell(
+      await this.#report(
         attempt,
         new SkeinError('ERR_SKEIN_PRECONDITION', stored.message, { what: 'commit', reason: 'commit-refused' }),
         stored.isDead,
@@ -62,7 +62,7 @@ export class Failures {
     return error && { ...error, isDead: job?.state === 'dead' && job.attempts === attempt }
   }
 
-  async #tell({ taken: [id, data, attempt, group], scope }: Attempt, thrown: unknown, isDead: boolean): Promise<void> {
+  async #report({ taken: [id, data, attempt, group], scope }: Attempt, thrown: unknown, isDead: boolean): Promise<void> {
     const [{ warn, onFailed }, text] = [this.#deps, errorText(thrown)]
     warn(
       isDead ? 'dead' : 'failed',

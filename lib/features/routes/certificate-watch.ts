@@ -21,9 +21,9 @@ export function certificateWatch(deps: ControllerDeps, evaluate: () => readonly 
     retryMs: 5_000,
     async round({ submit }) {
       const all = evaluate()
-      const troubled = all.filter(({ problem }) => problem !== undefined)
-      recorded = new Set(troubled.map(keyOf).filter((key) => recorded.has(key)))
-      const fresh = troubled.filter((each) => !recorded.has(keyOf(each))).slice(0, eventsMax)
+      const failing = all.filter(({ problem }) => problem !== undefined)
+      recorded = new Set(failing.map(keyOf).filter((key) => recorded.has(key)))
+      const fresh = failing.filter((each) => !recorded.has(keyOf(each))).slice(0, eventsMax)
       if (fresh.length > 0) await submit([{ op: 'events.add', events: fresh.map(eventOf) }])
       for (const each of fresh) recorded.add(keyOf(each))
       // The ACME controller has logged each failed order already.

@@ -3,7 +3,7 @@
 import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
 import { closed, type ProblemOutcome } from '../../control/manager/problem-outcome.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
-import { mistakesProxy } from '../../model/traffic/untrusted-proxy.js'
+import { treatsProxyAsClient } from '../../model/traffic/untrusted-proxy.js'
 
 /** Only the cluster's admin can trust a proxy, so the problem belongs to no namespace. */
 export function* findUntrustedProxies({ view, load }: ProblemContext): Generator<Found> {
@@ -11,7 +11,7 @@ export function* findUntrustedProxies({ view, load }: ProblemContext): Generator
   for (const node of view.nodes())
     for (const { service: id, address } of load(node.id)?.untrustedProxies ?? []) {
       const service = view.service(id)
-      if (listed.has(id) || !service?.spec.routes?.some((route) => mistakesProxy(route, address))) continue
+      if (listed.has(id) || !service?.spec.routes?.some((route) => treatsProxyAsClient(route, address))) continue
       listed.add(id)
       yield {
         id: `proxy/${id}`,

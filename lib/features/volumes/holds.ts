@@ -20,7 +20,7 @@ interface VolumeHold {
   readonly node: string | undefined
 }
 
-interface Told {
+interface SentHolds {
   readonly list: string
   /** Infinite once the node is known to hold nothing. */
   readonly againAtMs: number
@@ -29,7 +29,7 @@ interface Told {
 /** Tells each node which volumes belong to stopped services, so that its engine does not count them as unused. */
 export class VolumeHolds {
   readonly #deps: ControlDeps
-  readonly #told = new Map<string, Told>()
+  readonly #sent = new Map<string, SentHolds>()
   /** By node, the last request. Requests take turns, so that an older list cannot overtake a newer one. */
   readonly #queueTails = new Map<string, Promise<void>>()
 
@@ -39,7 +39,7 @@ export class VolumeHolds {
 
   controller(): Controller {
     const { store } = this.#deps
-    this.#told.clear()
+    this.#sent.clear()
     return controllerLoop(this.#deps, {
       name: 'volume holds',
       wakeOn: (change) =>
@@ -49,8 +49,8 @@ export class VolumeHolds {
       subscribe: (wake) => [store.onWrite(['volume'], () => this.#isBusy() && wake())],
       gatherMs,
       round: async ({ view, signal }) => {
-        for (const id of this.#told.keys()) if (view.node(id) === undefined) this.#told.delete(id)
-        await this.#tell(this.#nodes(), signal)
+        for (const id of this.#sent.keys()) if (view.node(id) === undefined) this.#sent.delete(id)
+        await this.#sendHolds(this.#nodes(), signal)
         return this.#isBusy() ? { againMs: repeatMs } : undefined
       },
     })
@@ -60,29 +60,29 @@ export class VolumeHolds {
   async secure(service: string): Promise<void> {
     const view = this.#deps.store.view()
     const holds = [view.service(service) ?? []].flat().flatMap((each) => holdsFor(view, each))
-    if (holds.length > 0) await this.#tell(this.#nodes().filter((node) => namesOn(holds, node).length > 0))
+    if (holds.length > 0) await this.#sendHolds(this.#nodes().filter((node) => namesOn(holds, node).length > 0))
   }
 
   #isBusy(): boolean {
-    return [...this.#told.values()].some(({ againAtMs }) => Number.isFinite(againAtMs))
+    return [...this.#sent.values()].some(({ againAtMs }) => Number.isFinite(againAtMs))
   }
 
   #nodes(): readonly Node[] {
     return this.#deps.engines.nodes().filter((node) => recordsSlotVolumes(this.#deps.store.view(), node))
   }
 
-  async #tell(nodes: readonly Node[], signal?: AbortSignal): Promise<void> {
+  async #sendHolds(nodes: readonly Node[], signal?: AbortSignal): Promise<void> {
     if (nodes.length === 0) return
     const { store, engines, clock } = this.#deps
     const view = store.view()
     const holds = [...view.services()].flatMap((service) => holdsFor(view, service))
     const requests = nodes.map(async (node) => {
       const names = namesOn(holds, node)
-      const [list, told] = [[node.stateAtMs, ...names].join(), this.#told.get(node.id)]
+      const [list, sent] = [[node.stateAtMs, ...names].join(), this.#sent.get(node.id)]
       const before = this.#queueTails.get(node.id)
-      if (told?.list === list && clock.now() < told.againAtMs) return await before
+      if (sent?.list === list && clock.now() < sent.againAtMs) return await before
       const entry = { list, againAtMs: clock.now() + repeatMs }
-      this.#told.set(node.id, entry)
+      this.#sent.set(node.id, entry)
       const queued = Promise.resolve(before).then(async () => {
         const responses = await engines.callAll([node], 'holdVolumes', { names }, lookUpMs, signal)
         if (responses.length > 0 && names.length === 0) entry.againAtMs = Number.POSITIVE_INFINITY

@@ -1,10 +1,10 @@
 import { rejectOnWindows } from '../../base/windows.js'
 import { playLive } from './demo/live.js'
-import { playStory } from './demo/story.js'
+import { playDemoScenario } from './demo/scenario.js'
 import { exitCodes } from './exit-codes.js'
 
 export interface DemoOptions {
-  /** Play the story unattended and check it. */
+  /** Play the scenario unattended and check it. */
   readonly script: boolean
   readonly format: 'text' | 'json'
   /** Keep the peers' directories. */
@@ -22,7 +22,7 @@ export async function runDemo({ script, format, keep }: DemoOptions): Promise<nu
   // The demo owns its process: its five peers must not outlive it.
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     process.on(name, () => ending.abort(new Error(`interrupted by ${name}`)))
-  const { checks, ms, requests } = await playStory(
+  const { checks, ms, requests } = await playDemoScenario(
     (text) => stream.write(`${((performance.now() - startedMs) / 1_000).toFixed(1).padStart(5)}s  ${text}\n`),
     cleanup,
     ending.signal,

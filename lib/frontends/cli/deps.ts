@@ -31,7 +31,7 @@ export interface PeerHandle extends Pick<Cluster, 'invite' | 'doctor' | 'rebuild
 }
 
 export interface DemoOptions {
-  /** Plays the story unattended and checks it; else shows the live table. */
+  /** Plays the scenario unattended and checks it; else shows the live table. */
   readonly script: boolean
   readonly format: 'text' | 'json'
   /** Leaves the demo's directory behind. */
@@ -62,7 +62,7 @@ export interface CliDeps {
   /** Streams stdin. */
   openInput?(mode: 'raw' | 'plain'): TypedInput
   /** Calls the listener with each signal and the number of signals so far. Returns a function that unsubscribes. */
-  onSignal(heard: (signal: CliSignal, count: number) => void): () => void
+  onSignal(listener: (signal: CliSignal, count: number) => void): () => void
   connect(
     url: string,
     o: { readonly signal: AbortSignal; readonly discover?: boolean; readonly reread?: () => Promise<string> },

@@ -11,7 +11,7 @@ import { outlivesTerminal, tracesOfThisProcess } from './hangup.js'
 import { packageFile } from './package-files.js'
 import { isRedirected, openInput } from './typed-input.js'
 
-type Heard = Parameters<CliDeps['onSignal']>[0]
+type SignalListener = Parameters<CliDeps['onSignal']>[0]
 
 /** Signals within this time count as one, because npm forwards a Ctrl-C that the terminal has already delivered. */
 const sameSignalMs = 250
@@ -20,7 +20,7 @@ const stdinMaxBytes = 16 * 1024 * 1024
 
 /** The real `CliDeps`. Heavy modules are imported when a command first needs them. */
 export function systemCliDeps(): CliDeps {
-  const listeners = new Set<Heard>()
+  const listeners = new Set<SignalListener>()
   let count = 0
   let lastMs = Number.NEGATIVE_INFINITY
   const hear = (signal: CliSignal): void => {
@@ -28,7 +28,7 @@ export function systemCliDeps(): CliDeps {
     if (nowMs - lastMs < sameSignalMs) return
     lastMs = nowMs
     count += 1
-    for (const heard of [...listeners]) heard(signal, count)
+    for (const listener of [...listeners]) listener(signal, count)
   }
   process.on('SIGINT', () => hear('SIGINT'))
   process.on('SIGTERM', () => hear('SIGTERM'))
@@ -44,7 +44,7 @@ export function systemCliDeps(): CliDeps {
     if (process.exitCode !== undefined) return // already reported
     process.exitCode = exitCodes.failed
     process.stderr.write(`✖ the output could not be written: ${error.message}\n`)
-    for (const heard of [...listeners]) heard('unwritable', count)
+    for (const listener of [...listeners]) listener('unwritable', count)
   })
   process.stderr.on('error', () => undefined) // a broken stderr must not stop the command
   return {
@@ -64,9 +64,9 @@ export function systemCliDeps(): CliDeps {
       readStreamAtMost(process.stdin, stdinMaxBytes, { isLine: line, keepsOpen }),
     isRedirected,
     openInput,
-    onSignal(heard) {
-      listeners.add(heard)
-      return () => void listeners.delete(heard)
+    onSignal(listener) {
+      listeners.add(listener)
+      return () => void listeners.delete(listener)
     },
     connect: async (url, o) => (await import('../../peer/client/connect.js')).connect(url, o),
     findEngine: findEngineSocket,

@@ -62,7 +62,7 @@ export interface ServerChange {
 /** Each server costs two ssh processes. */
 const targetsMax = 200
 /** For a node to join, vote or leave. A manager's first snapshot may be large. */
-const patienceMs = 180_000
+const waitMaxMs = 180_000
 /** A longer wait is announced with its reason. */
 const quietMs = 10_000
 
@@ -142,7 +142,7 @@ export async function until<T>(
   check: () => Promise<T | false | undefined>,
 ): Promise<T> {
   let [reason, lastReported] = ['', '']
-  for (const endMs = systemClock.now() + patienceMs; systemClock.now() < endMs; await pause(systemClock, 200, o.signal)) {
+  for (const endMs = systemClock.now() + waitMaxMs; systemClock.now() < endMs; await pause(systemClock, 200, o.signal)) {
     o.signal?.throwIfAborted()
     const value = await check().catch((error: unknown) => {
       if (retryClassOf(error) === undefined) throw error
@@ -150,14 +150,14 @@ export async function until<T>(
     })
     if (value) return value
     const text = `${target}: waiting until ${what}${reason}`
-    if (text === lastReported || systemClock.now() < endMs - patienceMs + quietMs) continue
+    if (text === lastReported || systemClock.now() < endMs - waitMaxMs + quietMs) continue
     notify('onProgress', o.onProgress, text)
     lastReported = text
   }
   throw serverError(
     target,
     'timeout',
-    `timed out after ${patienceMs / 1_000} s waiting until ${what}${reason}; see skein doctor, and run this command again`,
+    `timed out after ${waitMaxMs / 1_000} s waiting until ${what}${reason}; see skein doctor, and run this command again`,
   )
 }
 

@@ -38,19 +38,19 @@ export async function listServers(
   const o = copyInput(inputOptions)
   await using opened = await openServers(o.context.targets, o)
   const responsive = opened.servers.map(({ info }) => info.target)
-  let [nodes, trouble] = [[] as readonly Node[], '']
+  let [nodes, listError] = [[] as readonly Node[], '']
   try {
     if (responsive.length === 0 && opened.failures.size > 0) throw new Error('no server is responding')
     await using client = await connectTo({ ...o.context, targets: responsive }, o)
     const { items, stale } = await client.nodes.list()
-    ;[nodes, trouble] = [
+    ;[nodes, listError] = [
       items.map((node) => (stale ? { ...node, state: 'unknown' } : node)),
       stale ? 'the cluster has no quorum' : '',
     ]
   } catch (error) {
     o.signal?.throwIfAborted()
     if (o.context.targets.length === 0) throw error
-    trouble = messageOf(error)
+    listError = messageOf(error)
   }
   const exits = new Map(await Promise.all(opened.servers.map(async (each) => [each.info, await lastErrorOf(each)] as const)))
   const row = (
@@ -67,7 +67,7 @@ export async function listServers(
     version: info?.current === undefined ? node?.description?.software?.version : skeinIn(info.current),
     nodeVersion: info && installedNode(info)?.version,
     address: node?.address ?? info?.identity?.address,
-    why: reason || (info && exits.get(info)) || trouble || remarkOn(node, info),
+    why: reason || (info && exits.get(info)) || listError || statusDetail(node, info),
   })
   const rows = recordsOf(o.context, opened.servers, nodes).map(({ target, node, info }) =>
     row(target, node, info, info === undefined ? messageOf(opened.failures.get(target)) : ''),
@@ -85,7 +85,7 @@ async function lastErrorOf({ shell, info: { unit } }: Server): Promise<string> {
   return line && `its peer has failed: ${line}`
 }
 
-function remarkOn(node: Node | undefined, info: Server['info'] | undefined): string {
+function statusDetail(node: Node | undefined, info: Server['info'] | undefined): string {
   if (node === undefined) return 'it is not a node of the cluster'
   if (info && info.identity === undefined) return 'its directory is empty; run skein server rm, and then add'
   if (node.state === 'down' && info?.unit?.isActive)

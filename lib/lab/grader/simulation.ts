@@ -10,7 +10,7 @@ import { ServerInstance } from './server-instance.js'
 import { withEntriesOf } from './short-requests.js'
 import { clip, show, showError, showState } from './show.js'
 import { watchSpelling } from './spelling.js'
-import type { Story } from './story.js'
+import type { StoryWriter } from './story.js'
 import { type Activity, activityOf, type Subject } from './subject.js'
 import { RunViolations, runEnded } from './violations.js'
 
@@ -23,7 +23,7 @@ export interface SimulationOptions extends Habits {
   readonly endsAt: 'mistake' | 'damage'
   /** Whether the story tells what is stored. */
   readonly hasCrashes: boolean
-  readonly story?: Story
+  readonly story?: StoryWriter
   readonly onMisspelling?: (advice: string) => void
   readonly knownCause?: string | undefined
 }
@@ -39,7 +39,7 @@ export class GraderSimulation {
   readonly violations: RunViolations
   readonly checker: ProtocolChecker
   readonly commits: Commits
-  readonly story: Story | undefined
+  readonly story: StoryWriter | undefined
   readonly messages: Message[] = []
   /** The steps so far, without those that did nothing. */
   readonly steps: Action<Step>[] = []
@@ -70,7 +70,7 @@ export class GraderSimulation {
 
   /** @throws runEnded, as `take` does. */
   start(): void {
-    for (const id of this.ids) this.#told(-id, id, () => this.#start(id, 0))
+    for (const id of this.ids) this.#recordStep(-id, id, () => this.#start(id, 0))
   }
 
   instance(id: number): ServerInstance {
@@ -92,7 +92,7 @@ export class GraderSimulation {
     if (!this.#isPossible(step)) return false
     const effectsBefore = this.#effects
     this.steps.push(step)
-    this.#told(step.id, id, () => {
+    this.#recordStep(step.id, id, () => {
       this.#crash = step.crash
       if (step.atMs !== undefined) this.#runClock(id, step.atMs, () => false)
       if (!this.instance(id).isDead) this.#carryOut(id, step)
@@ -119,7 +119,7 @@ export class GraderSimulation {
     return request && earlier && withEntriesOf(request, earlier, this.checker.leaders)
   }
 
-  #told(action: number, id: number, run: () => void): void {
+  #recordStep(action: number, id: number, run: () => void): void {
     const { violations, story } = this
     const mistakeBefore = violations.mistake
     this.#action = action

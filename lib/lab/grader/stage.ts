@@ -16,7 +16,7 @@ import { scenarioOf } from './scenarios/by-seed.js'
 import { healthyStart } from './scenarios/election.js'
 import { shrinkSchedule } from './shrink.js'
 import { GraderSimulation, type SimulationOptions } from './simulation.js'
-import { Story, shortened } from './story.js'
+import { StoryWriter, shortened } from './story.js'
 import type { Subject } from './subject.js'
 import { perform } from './trials.js'
 import { runEnded } from './violations.js'
@@ -45,7 +45,7 @@ interface Run {
 export function runStage(subject: Subject, request: StageRequest, onFailure?: (result: StageResult) => void): StageResult {
   const { stage, seeds, isTraced } = request
   let habits = measureHabits(subject, seeds.from)
-  const play = (seed: number, story?: Story): Run => {
+  const play = (seed: number, story?: StoryWriter): Run => {
     const run = playSeed(subject, stage, seed, habits, story)
     if (habits.capsLeaderCommit !== undefined || clarity(run) === 0 || !run.sim.steps.some((step) => 'entriesOf' in step))
       return run
@@ -53,7 +53,7 @@ export function runStage(subject: Subject, request: StageRequest, onFailure?: (r
     habits = { ...habits, capsLeaderCommit: capsLeaderCommit(run.sim.options) }
     return play(seed, story)
   }
-  const story = new Story('whole')
+  const story = new StoryWriter('whole')
   // The first run settles the habits, so that the second is told only once.
   if (isTraced) for (const each of [undefined, story]) play(seeds.from, each)
   const trace = isTraced ? { trace: shortened(story.steps, traceStepsMax) } : {}
@@ -119,7 +119,7 @@ function capsLeaderCommit(options: SimulationOptions): boolean {
   return isCapped
 }
 
-function playSeed(subject: Subject, stage: Stage, seed: number, habits: Habits, story: Story | undefined): Run {
+function playSeed(subject: Subject, stage: Stage, seed: number, habits: Habits, story: StoryWriter | undefined): Run {
   const { scenario, round } = scenarioOf(stage, seed)
   const sim = new GraderSimulation({
     subject,
@@ -195,19 +195,19 @@ function explain(stage: Stage, { sim, scenario, actions }: Run): StageResult {
     (candidate) => replay(candidate)?.used,
     () => cost < shrinkCostMax,
   )
-  const story = new Story('short')
+  const story = new StoryWriter('short')
   const misspellings = new Set<string>()
   replay(schedule, { onMisspelling: (advice) => misspellings.add(advice) })
-  const told = replay(schedule, { story, knownCause: [...misspellings][0] })
+  const narrated = replay(schedule, { story, knownCause: [...misspellings][0] })
   const unrepeatable =
     'This run cannot be replayed. Does the file keep state outside the object, or use its own source of chance?'
   const failure = {
-    ...(told?.ending ?? violation),
+    ...(narrated?.ending ?? violation),
     claim: claims[violation.property],
     seed: sim.options.seed,
     scenario: scenario.name,
-    mistake: told?.mistake ?? cause ?? null,
-    story: told === undefined ? [{ step: null, text: unrepeatable }] : shortened(story.steps, storyStepsMax),
+    mistake: narrated?.mistake ?? cause ?? null,
+    story: narrated === undefined ? [{ step: null, text: unrepeatable }] : shortened(story.steps, storyStepsMax),
   }
   return { stage, passed: false, failure }
 }

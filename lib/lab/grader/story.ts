@@ -14,7 +14,7 @@ interface CommandRun {
 }
 
 /** Writes one line for each step of a run. */
-export class Story {
+export class StoryWriter {
   readonly steps: StoryStep[] = []
   readonly #isFullLength: boolean
   readonly #stepOf = new Map<number, number>()
@@ -98,9 +98,9 @@ export class Story {
       this.#count++
       return
     }
-    const told = effects.length > effectsMax ? [...effects.slice(0, 4), '…', ...effects.slice(-3)] : effects
-    const text = [`S${server} ${event || 'runs a timer'}`, ...told].join('; ')
-    const joined = this.#joinCommands(server, command, told)
+    const listed = effects.length > effectsMax ? [...effects.slice(0, 4), '…', ...effects.slice(-3)] : effects
+    const text = [`S${server} ${event || 'runs a timer'}`, ...listed].join('; ')
+    const joined = this.#joinCommands(server, command, listed)
     if (joined !== undefined) this.steps.pop()
     else this.#count++
     this.#stepOf.set(action, this.#count)

@@ -12,7 +12,7 @@ const pathCapacity = 16
  * Elections that may fail before one succeeds. If the only eligible server wins one in three, a correct Raft fails once in 10^10.
  * Each command adds two timeouts, for a leader that steps back and then forward by one entry a heartbeat.
  */
-const patienceTimeouts = 60
+const electionTimeoutsMax = 60
 const stableTimeouts = 3
 const pesterTimeouts = 20
 
@@ -35,22 +35,22 @@ function abridged(sim: GraderSimulation, stepsMax: number, run: () => void): voi
 function settle(sim: GraderSimulation, ids: readonly number[], take: (step: Step) => boolean): void {
   const names = ids.length === sim.ids.length ? 'all servers' : ids.map((id) => `S${id}`).join(', ')
   sim.story?.remark(`From here on, the network between ${names} is healthy, and their clocks run together.`)
-  const calm = new Calm(sim, ids, take)
+  const faultFree = new FaultFreeRun(sim, ids, take)
   let blocker: string | undefined
   abridged(sim, 12, () => {
-    blocker = calm.run()
+    blocker = faultFree.run()
   })
   if (blocker === undefined) return
   for (const id of ids) if (sim.story !== undefined && sim.stateOf(id) !== '') sim.story.remark(`S${id}: ${sim.stateOf(id)}`)
   sim.violations.end(
     'liveness',
     blocker,
-    calm.isInLockstep ? 'All servers time out at once. Draw each timeout at random' : undefined,
+    faultFree.isInLockstep ? 'All servers time out at once. Draw each timeout at random' : undefined,
   )
 }
 
 /** A healthy network, and a client that gives each new leader a command. */
-class Calm {
+class FaultFreeRun {
   readonly #sim: GraderSimulation
   readonly #ids: readonly number[]
   readonly #take: (step: Step) => boolean
@@ -83,7 +83,7 @@ class Calm {
   run(): string | undefined {
     const queue = this.#queue
     const { timeoutMs } = this.#sim.options
-    const deadlineMs = (patienceTimeouts + 2 * this.#sim.commands) * timeoutMs
+    const deadlineMs = (electionTimeoutsMax + 2 * this.#sim.commands) * timeoutMs
     for (const id of this.#ids) this.#arm(id)
     queue.after(0, 'client')
     while (queue.now < deadlineMs) {

@@ -1,4 +1,4 @@
-/** Decides whether a link solves a challenge. The link is replayed, and nothing that it claims is believed. */
+/** Decides whether a link solves a challenge. The link is replayed, and nothing that it claims is trusted. */
 
 import { actionLabels } from './action-labels.js'
 import type { Challenge, Goal } from './challenges.js'

@@ -241,13 +241,13 @@ const outlines: readonly Outline[] = [
 
 /** Lesson N is at index N. Tests check each story against its run, and docs/guides/lab.md against this list. */
 export const lessons: readonly Lesson[] = outlines.map(({ hasRule = true, contrast, ...outline }) => {
-  const tell = (run: Run, side: 'with' | 'without'): Telling => {
+  const narrate = (run: Run, side: 'with' | 'without'): Telling => {
     const { both = [], [side]: own = [] } = captions[outline.id]!
     return { ...run, hasRule: side === 'with', moments: [...both, ...own].sort(([a], [b]) => a - b) }
   }
   return {
     ...outline,
-    ...tell(outline, hasRule ? 'with' : 'without'),
-    ...(contrast && { contrast: tell(contrast, hasRule ? 'without' : 'with') }),
+    ...narrate(outline, hasRule ? 'with' : 'without'),
+    ...(contrast && { contrast: narrate(contrast, hasRule ? 'without' : 'with') }),
   }
 })

@@ -22,9 +22,9 @@ export function tellingOf(lesson: Lesson, link: Link): Telling | undefined {
 
 /** The latest key moment up to now. A violation always is one. Without captions of a lesson, the run's own annotations serve. */
 export function latestMoment({ nowMs, annotations, violations }: LabCluster, telling: Telling | undefined): Moment | undefined {
-  const told = telling?.moments.length ? toldMoment(telling, nowMs) : annotatedMoment(annotations)
+  const narrated = telling?.moments.length ? narratedMoment(telling, nowMs) : annotatedMoment(annotations)
   const violation = violations.find(({ atMs }) => atMs === violations.at(-1)!.atMs)
-  if (violation === undefined || violation.atMs < (told?.atMs ?? 0)) return told
+  if (violation === undefined || violation.atMs < (narrated?.atMs ?? 0)) return narrated
   return { atMs: violation.atMs, caption: reasonOf(violation), violation }
 }
 
@@ -40,7 +40,7 @@ export function departureSince(annotations: readonly Annotation[], sinceMs: numb
   return annotation.departure === 'stopping' ? `${annotation.text} ${departures.stopping}` : departures[annotation.departure!]
 }
 
-function toldMoment({ moments }: Telling, nowMs: number): Moment | undefined {
+function narratedMoment({ moments }: Telling, nowMs: number): Moment | undefined {
   const moment = moments.findLast(([atMs]) => atMs <= nowMs)
   return moment && { atMs: moment[0], caption: moment[1] }
 }

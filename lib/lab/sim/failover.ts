@@ -95,14 +95,14 @@ function breakLink(sim: RaftSim, leader: SimNode, random: Random): void {
   const way = pick(random, ['both', 'out', 'in', 'none'] as const)
   if (way === 'both' || way === 'out') sim.network.cut(one, far)
   if (way === 'both' || way === 'in') sim.network.cut(far, one)
-  const told = pick(random, ['one', 'far', 'both', 'nobody'] as const)
-  sim.trace?.(`      link ${one}-${far} breaks ${way}, ${told} told`)
+  const notified = pick(random, ['one', 'far', 'both', 'nobody'] as const)
+  sim.trace?.(`      link ${one}-${far} breaks ${way}, ${notified} told`)
   let nextDial = sim.now
   watch(sim, leader, () => {
     if (sim.now < nextDial) return
     nextDial = sim.now + REDIAL_EVERY
-    if (told === 'one' || told === 'both') sim.after(random() * 5, { type: 'refused', node: one, by: far })
-    if (told === 'far' || told === 'both') sim.after(random() * 5, { type: 'refused', node: far, by: one })
+    if (notified === 'one' || notified === 'both') sim.after(random() * 5, { type: 'refused', node: one, by: far })
+    if (notified === 'far' || notified === 'both') sim.after(random() * 5, { type: 'refused', node: far, by: one })
   })
 }
 

@@ -368,13 +368,13 @@ export class RaftSim implements SimContext, SimGroup {
     const ids = this.nodes.map(({ id }) => id)
     for (const node of this.nodes) {
       if (core.has(node.id)) continue
-      const fate = pick(random, ['down', 'mute', 'deaf', 'isolated', 'lossy', 'asleep'] as const)
-      this.trace?.(`      ${node.id} is ${fate}`)
-      if (fate === 'down' && node.isUp) node.crash()
-      else if (fate === 'mute') this.network.mute(node.id, ids)
-      else if (fate === 'deaf') this.network.deafen(node.id, ids)
-      else if (fate === 'isolated') this.network.isolate(node.id, ids)
-      else if (fate === 'asleep') node.pause(Number.MAX_SAFE_INTEGER, 'process')
+      const fault = pick(random, ['down', 'mute', 'deaf', 'isolated', 'lossy', 'asleep'] as const)
+      this.trace?.(`      ${node.id} is ${fault}`)
+      if (fault === 'down' && node.isUp) node.crash()
+      else if (fault === 'mute') this.network.mute(node.id, ids)
+      else if (fault === 'deaf') this.network.deafen(node.id, ids)
+      else if (fault === 'isolated') this.network.isolate(node.id, ids)
+      else if (fault === 'asleep') node.pause(Number.MAX_SAFE_INTEGER, 'process')
     }
   }
 

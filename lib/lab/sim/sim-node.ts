@@ -30,7 +30,7 @@ const READIES_MAX = 10_000
 /** Faults use a separate random stream, so that disabling them does not change the node's other choices. */
 const FAULTS_CONCERN = 999
 /** Time units after which a deliberately faulty node treats an unsynced write as durable. */
-const PATIENCE = 60
+const FALSE_SYNC_AFTER = 60
 /** Time units between the campaigns of a dead leader's possible successors. */
 const STAGGER = 8
 /** Time units between a failed sync and the restart. */
@@ -386,7 +386,7 @@ export class SimNode {
     }
     this.#unanswered.add(responses)
     if (diskAnswers === 'after-a-while') {
-      this.#sim.after(PATIENCE, { type: 'impatient', node: this.id, incarnation: this.#incarnation, responses })
+      this.#sim.after(FALSE_SYNC_AFTER, { type: 'impatient', node: this.id, incarnation: this.#incarnation, responses })
     }
   }
 

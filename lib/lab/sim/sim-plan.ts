@@ -242,7 +242,7 @@ export function planFor(seed: number, eventsMax: number, without: ReadonlySet<In
     },
     trailingEntries: one([0, 2, 10, 50]),
   }
-  return told(trusting(worsened(isChurning ? churned(plan, random) : plan, without), without), without)
+  return withExitReports(trusting(worsened(isChurning ? churned(plan, random) : plan, without), without), without)
 }
 
 /** Adds rare disk, network and clock faults. A separate random stream leaves the rest of the plan unchanged. */
@@ -273,7 +273,7 @@ function worsened(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
 }
 
 /** Adds reports of dead processes, some of them false. Uses a separate random stream. */
-function told(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
+function withExitReports(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
   const random = chanceFor(plan.seed, 7)
   const isWanted = random() < 0.4
   const [refusalRate, reset] = [0.3 + random() * 0.7, 1 + random() * 2]

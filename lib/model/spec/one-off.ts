@@ -18,7 +18,7 @@ export function requestedName(spec: Partial<ServiceSpec> | undefined): string | 
 /** A one-off job's name begins with at most this much of the requested one. */
 export const stemLengthMax = 50
 
-/** True for a command that was started in the surroundings of one of these services. */
+/** True for a command that was started in the environment of one of these services. */
 export function isRunOf(spec: ServiceSpec, services: readonly string[]): boolean {
   return (
     spec.labels?.[oneOffLabel] !== undefined &&
@@ -36,7 +36,7 @@ export function isOneOff({ mode, labels = {} }: ServiceSpec): boolean {
 }
 
 /**
- * A job that runs `command` in a service's surroundings. It has no ports, names or health check, so it receives none of the
+ * A job that runs `command` in a service's environment. It has no ports, names or health check, so it receives none of the
  * service's traffic. It reserves nothing, so it also runs when the replicas fill the cluster.
  */
 export function oneOffSpec(

@@ -1,7 +1,7 @@
 /** Finds what a spec needs and a `remote` driver cannot give, so that a deploy is refused before it writes anything. Pure. */
 
 import { type Abilities, driverOf, lacksOf } from '../nodes/driver-abilities.js'
-import type { Objection } from '../tenants/isolation.js'
+import type { PolicyViolation } from '../tenants/isolation.js'
 import type { InNamespace } from '../tenants/namespace.js'
 import { defaultNetwork } from '../traffic/network.js'
 import type { ServiceSpec } from './service.js'
@@ -11,7 +11,12 @@ type Named = Pick<ServiceSpec, 'name' | 'task'>
 const exportHint = 'use another driver, or move the whole stack with `skein stack export --kubernetes`'
 
 /** @param others The services of the same namespace. The list may include the spec itself. */
-export function objectionsOfRemote(spec: Named, can: Abilities, others: readonly Named[], owner: InNamespace = {}): Objection[] {
+export function remoteDriverViolations(
+  spec: Named,
+  can: Abilities,
+  others: readonly Named[],
+  owner: InNamespace = {},
+): PolicyViolation[] {
   const { task } = spec
   const lacks = lacksOf({ ...task, ...owner, networks: task.networks?.map((name) => ({ name })) }, can)
   const unresolved = namesUsed(spec, others).map(({ path, name }) => ({
@@ -22,12 +27,12 @@ export function objectionsOfRemote(spec: Named, can: Abilities, others: readonly
 }
 
 /** For an image that a deploy would build, or that is in the built-in registry. */
-export function ownImageObjection({ task }: Named): Objection {
+export function ownImageViolation({ task }: Named): PolicyViolation {
   const reason = `the ${driverOf(task)} driver cannot run ${task.image}, which only skein has; name a registry in \`image\``
   return { path: 'task.image', why: `${reason}; or else ${exportHint}` }
 }
 
-function withHint({ path, why }: Objection): Objection {
+function withHint({ path, why }: PolicyViolation): PolicyViolation {
   // A check that needs a command has a simpler fix, which comes first.
   const hasHint = path === 'task.ready.command' || path === 'task.health.command'
   return { path, why: `${why}; ${hasHint ? 'or else ' : ''}${exportHint}` }

@@ -15,7 +15,7 @@ export function trafficFault(counts: VersionCounts, maxErrorRate: number): strin
 }
 
 /** Why a canary that has not failed cannot be promoted yet. The old version's errors do not excuse one that has served nobody. */
-export function trafficDoubt(counts: VersionCounts, maxErrorRate: number): string | undefined {
+export function promotionBlocker(counts: VersionCounts, maxErrorRate: number): string | undefined {
   const { requests, errors, unanswered = 0 } = counts.canary
   if (unanswered > requests - errors) return `the canary has not answered ${unanswered} of ${requests + unanswered} requests`
   const hasServedNobody = rateOf(counts.canary) === 1 && maxErrorRate < 1

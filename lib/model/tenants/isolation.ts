@@ -15,7 +15,7 @@ import { type GuardedSetting, guardedIn, isAllowed, type SettingGroup, type Tena
 import { tenantRules } from './tenant-rules.js'
 
 /** One setting that a namespace may not use. */
-export interface Objection {
+export interface PolicyViolation {
   /** The setting's key path, such as `task.container.privileged`. */
   readonly path: string
   /** What is wrong, and who can change it. */
@@ -46,7 +46,7 @@ const buildRows: TenantRows = {
 }
 
 /** An error is stored with its command's outcome, so it must stay small. */
-const objectionsMax = 20
+const violationsMax = 20
 
 /** A task without an image asks for a driver that it does not name. */
 function guardedInSpec(spec: ServiceSpec): readonly GuardedSetting[] {
@@ -62,7 +62,7 @@ export function groupsOfNetwork(engine: EngineNetwork | undefined): readonly Set
   return Array.from(guardedIn(engine, networkRows), ({ group }) => group)
 }
 
-export function objectionsToSpec(tenant: Tenant, spec: ServiceSpec, resolved: ResolvedServiceSpec): readonly Objection[] {
+export function specViolations(tenant: Tenant, spec: ServiceSpec, resolved: ResolvedServiceSpec): readonly PolicyViolation[] {
   const hint = (path: string) => (path === 'task.driver' && spec.task.driver === undefined ? 'a task without an image ' : '')
   const settings = closed(tenant, guardedInSpec(spec)).map(({ path, why }) => ({ path, why: hint(path) + why }))
   return [...settings, ...ungranted(tenant, resolved, portIndexes(spec))]
@@ -73,29 +73,29 @@ export function portIndexes({ ports = [] }: ServiceSpec): readonly number[] {
   return ports.flatMap((port, at) => (typeof port === 'object' ? at : parsePorts(port, '').map(() => at)))
 }
 
-/** Objections to a caller's spec only. The leader's own writes may carry these labels, and a priority that was once allowed. */
-export function objectionsToCaller(
+/** Violations in a caller's spec only. The leader's own writes may carry these labels, and a priority that was once allowed. */
+export function callerViolations(
   { name, priorityMax = 0 }: Tenant,
   spec: ServiceSpec,
   was?: ServiceSpec,
-): readonly Objection[] {
+): readonly PolicyViolation[] {
   const { labels = {}, priority } = spec
   const reserved = Object.values(preDeployLabels).filter((label) => Object.hasOwn(labels, label))
-  const objections = reserved.map((label) => ({ path: `labels.${label}`, why: 'only the leader sets this label; remove it' }))
-  if (priority === undefined || priority <= priorityMax || priority === was?.priority) return objections
+  const violations = reserved.map((label) => ({ path: `labels.${label}`, why: 'only the leader sets this label; remove it' }))
+  if (priority === undefined || priority <= priorityMax || priority === was?.priority) return violations
   const why = `${priority} is above ${priorityMax}, the ceiling of namespace ${name}; ${grantHint(name, `--priority-max ${priority}`)}`
-  return [...objections, { path: 'priority', why }]
+  return [...violations, { path: 'priority', why }]
 }
 
-export function objectionsToNetwork(tenant: Tenant, engine: EngineNetwork | undefined): readonly Objection[] {
+export function networkViolations(tenant: Tenant, engine: EngineNetwork | undefined): readonly PolicyViolation[] {
   return closed(tenant, guardedIn(engine, networkRows, 'engine'))
 }
 
-export function objectionsToBuild(tenant: Tenant, settings: object): readonly Objection[] {
+export function buildViolations(tenant: Tenant, settings: object): readonly PolicyViolation[] {
   return closed(tenant, guardedIn(settings, buildRows))
 }
 
-export function closed({ name, allow }: Tenant, guarded: Iterable<GuardedSetting>): readonly Objection[] {
+export function closed({ name, allow }: Tenant, guarded: Iterable<GuardedSetting>): readonly PolicyViolation[] {
   return [...guarded]
     .filter(({ group }) => !isAllowed(group, allow))
     .map(({ path, group }) => ({
@@ -108,36 +108,36 @@ export function closed({ name, allow }: Tenant, guarded: Iterable<GuardedSetting
  * The hosts and ports of a spec that were not given to its namespace.
  * @param indexes For each resolved port, its position in the user's list.
  */
-export function ungranted(tenant: Tenant, spec: ResolvedServiceSpec, indexes?: readonly number[]): readonly Objection[] {
+export function ungranted(tenant: Tenant, spec: ResolvedServiceSpec, indexes?: readonly number[]): readonly PolicyViolation[] {
   const { name, hosts = [], ports = [] } = tenant
-  const objections = new Map<string, string>()
+  const violations = new Map<string, string>()
   const foreign = (what: string, own: readonly string[], flag: string): string =>
     `${what} is not given to namespace ${name}, which has ${listed(own)}; ${grantHint(name, flag)}`
   for (const [index, { host }] of (spec.routes ?? []).entries()) {
     if (coversHost(hosts, host)) continue
     const anyHost = `a route of a namespace must name its host; namespace ${name} has ${listed(hosts)}, and the cluster's admin gives out more`
-    objections.set(`routes[${index}]`, host === '*' ? anyHost : foreign(`host ${host}`, hosts, `--host-add ${host}`))
+    violations.set(`routes[${index}]`, host === '*' ? anyHost : foreign(`host ${host}`, hosts, `--host-add ${host}`))
   }
   for (const [index, { forwardAuth }] of (spec.routes ?? []).entries()) {
     if (forwardAuth === undefined || !isOutside(new URL(forwardAuth.url))) continue
     const message = `namespace ${name} may ask only its own services; write http://SERVICE:PORT/PATH`
-    objections.set(`routes[${index}].forwardAuth.url`, message)
+    violations.set(`routes[${index}].forwardAuth.url`, message)
   }
   const ranges = portRanges(ports)
   for (const [index, port] of (spec.ports ?? []).entries()) {
     const taken = [port.published ?? 0, ...claimsOfTask({ ...spec.task, ports: [port] }).map((claim) => claim.port)]
     const outside = taken.find((each) => each !== 0 && !coversPort(ranges, each))
     const path = indexes?.[index] === undefined ? 'ports' : `ports[${indexes[index]}]`
-    if (objections.has(path)) continue
-    if (outside !== undefined) objections.set(path, foreign(`port ${outside}`, ports, `--port-add ${outside}`))
-    else if (port.published === 0 && ports.length === 0) objections.set(path, foreign('a free port', ports, '--port-add RANGE'))
+    if (violations.has(path)) continue
+    if (outside !== undefined) violations.set(path, foreign(`port ${outside}`, ports, `--port-add ${outside}`))
+    else if (port.published === 0 && ports.length === 0) violations.set(path, foreign('a free port', ports, '--port-add RANGE'))
   }
-  return Array.from(objections, ([path, why]) => ({ path, why }))
+  return Array.from(violations, ([path, why]) => ({ path, why }))
 }
 
-/** @param subject Such as `service web`. @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED unless there are no objections */
-export function rejectViolations(namespace: string, subject: string, objections: readonly Objection[]): void {
-  const problems = objections.slice(0, objectionsMax)
+/** @param subject Such as `service web`. @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED unless there are no violations */
+export function rejectViolations(namespace: string, subject: string, violations: readonly PolicyViolation[]): void {
+  const problems = violations.slice(0, violationsMax)
   const [first] = problems
   if (first === undefined) return
   const others =

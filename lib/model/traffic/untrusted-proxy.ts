@@ -24,7 +24,7 @@ const isPrivate = addressMatcher([
 ])
 
 /** Whether the route takes all clients behind that address for one. An `allow` that names exactly this address means to. */
-export function mistakesProxy({ allow, deny, rateLimit }: RouteOptions, address: string): boolean {
+export function treatsProxyAsClient({ allow, deny, rateLimit }: RouteOptions, address: string): boolean {
   const isNamed = allow?.some((range) => range.replace(address.includes(':') ? /\/128$/ : /\/32$/, '') === address)
   return ((deny ?? rateLimit) !== undefined || isNamed === false) && isPrivate(address)
 }

@@ -39,7 +39,7 @@ export class HostAddresses {
   }
 
   /** Records a packet from this address. `find` prefers such an address when a name has several. */
-  heard(address: string): void {
+  recordContact(address: string): void {
     const nowMs = this.#nowMs()
     if (nowMs - this.#heardSinceMs > knownMs) {
       this.#heard = [new Set(), this.#heard[0]]

@@ -75,7 +75,7 @@ export class UdpSocket implements DatagramSocket {
   open(read: DatagramReader): void {
     this.#socket.on('message', (bytes, from) => {
       const host = plain(from.address)
-      if (read(formatHostPort({ host, port: from.port }), bytes)) this.#hosts.heard(host)
+      if (read(formatHostPort({ host, port: from.port }), bytes)) this.#hosts.recordContact(host)
     })
   }
 

@@ -11,9 +11,9 @@
  */
 import { type Random, shuffle } from '../../base/random.js'
 import { differing } from './buckets.js'
-import type { Holdings } from './holdings.js'
 import { type Delta, deltaBytes, nothing, type Summary } from './keyspace.js'
 import { chunkBytes, deltaMessages, fittingCount, type GossipMessage, type OwnerSummary, type Range } from './messages.js'
+import type { OwnerTable } from './owner-table.js'
 import type { Rights } from './rights.js'
 
 /** Above this many owners, bucket hashes (2 KB) are exchanged first and the digest covers only the buckets that differ. */
@@ -23,7 +23,7 @@ export const responseBytes = 256 * 1024
 
 export interface ComparisonDeps {
   readonly scope: string
-  readonly holdings: Holdings
+  readonly ownerTable: OwnerTable
   readonly rights: Rights
   readonly random: Random
 }
@@ -39,24 +39,24 @@ export class Comparison {
 
   /** How a comparison with this node begins. */
   opening(to: string): GossipMessage {
-    const { scope, holdings, rights } = this.#deps
+    const { scope, ownerTable, rights } = this.#deps
     if (rights.part === 'author') return this.#digest(to, { of: 'listed' }, 'wants-answer')
-    return { type: 'fingerprint', scope, hash: holdings.fingerprint() }
+    return { type: 'fingerprint', scope, hash: ownerTable.fingerprint() }
   }
 
   onFingerprint(from: string, hash: Uint8Array): readonly GossipMessage[] {
-    const { holdings, rights } = this.#deps
-    if (rights.part === 'author' || Buffer.compare(hash, holdings.fingerprint()) === 0) return []
+    const { ownerTable, rights } = this.#deps
+    if (rights.part === 'author' || Buffer.compare(hash, ownerTable.fingerprint()) === 0) return []
     return [this.#isCrowded ? this.#buckets() : this.#digest(from, { of: 'all' }, 'wants-answer')]
   }
 
   onBuckets(from: string, hashes: Uint8Array): readonly GossipMessage[] {
-    const { holdings, rights, random } = this.#deps
+    const { ownerTable, rights, random } = this.#deps
     if (rights.part === 'author') return []
-    const wrong = differing(hashes, holdings.bucketHashes())
+    const wrong = differing(hashes, ownerTable.bucketHashes())
     if (wrong.length === 0) return []
     // Choose as many buckets as fit one digest, and at least one. Shuffle them so that no bucket starves.
-    const sizes = holdings.bucketSizes()
+    const sizes = ownerTable.bucketSizes()
     let remaining = 2 * ownersPerDigest
     const chosen = shuffle(random, wrong).filter((bucket, index) => {
       const size = sizes[bucket] ?? 0
@@ -68,12 +68,12 @@ export class Comparison {
   }
 
   onDigest(from: string, { range, answer, owners }: Digest): readonly GossipMessage[] {
-    const { holdings, rights } = this.#deps
+    const { ownerTable, rights } = this.#deps
     const theirs = new Map(owners.map((summary) => [summary.owner, summary]))
     const rows = this.#rowsFor(from, range, theirs)
     if (answer === 'is-answer') return rows
     const behind = [...theirs.values()]
-      .filter((summary) => rights.mayHear(from, summary) && isAhead(summary, holdings.standOf(summary.owner)))
+      .filter((summary) => rights.mayHear(from, summary) && isAhead(summary, ownerTable.standOf(summary.owner)))
       .map(({ owner }) => owner)
     if (rights.part === 'reader' && range.of !== 'listed') behind.push(...this.#unknownTo(theirs, range))
     return behind.length === 0 ? rows : [...rows, this.requestFor(behind)]
@@ -81,33 +81,33 @@ export class Comparison {
 
   /** Requests all rows of these owners that are newer than the local versions. */
   requestFor(owners: Iterable<string>): GossipMessage {
-    const { holdings } = this.#deps
-    const stands = [...new Set(owners)].map((owner) => ({ owner, ...holdings.standOf(owner) }))
+    const { ownerTable } = this.#deps
+    const stands = [...new Set(owners)].map((owner) => ({ owner, ...ownerTable.standOf(owner) }))
     return this.#digestOf({ of: 'listed' }, 'is-answer', stands)
   }
 
   /** Requests the rest of a truncated reply. The rest of a listed range is not remembered, so a new comparison finds it. */
-  requestForRest(to: string, range: Range, told: readonly string[]): GossipMessage {
+  requestForRest(to: string, range: Range, sent: readonly string[]): GossipMessage {
     // A node that sent only its own rows may be an author, and authors ignore bucket hashes.
-    if (told.every((owner) => owner === to)) return this.requestFor(told)
+    if (sent.every((owner) => owner === to)) return this.requestFor(sent)
     return range.of === 'listed' || this.#isCrowded ? this.#buckets() : this.#digest(to, range, 'is-answer')
   }
 
   /** Owners that this reader has and the holder did not list. A reader may name them, but may not send their rows. */
   #unknownTo(theirs: ReadonlyMap<string, Summary>, range: Range): readonly string[] {
-    const { holdings } = this.#deps
-    const mine = [...holdings.inRange(range, theirs)].map(({ owner }) => owner)
-    return mine.filter((owner) => owner !== holdings.own.owner && !theirs.has(owner)).slice(0, ownersPerDigest)
+    const { ownerTable } = this.#deps
+    const mine = [...ownerTable.inRange(range, theirs)].map(({ owner }) => owner)
+    return mine.filter((owner) => owner !== ownerTable.own.owner && !theirs.has(owner)).slice(0, ownersPerDigest)
   }
 
   #rowsFor(to: string, range: Range, theirs: ReadonlyMap<string, Summary>): readonly GossipMessage[] {
-    const { scope, holdings, rights, random } = this.#deps
+    const { scope, ownerTable, rights, random } = this.#deps
     const deltas: Delta[] = []
     let bytes = 0
     let isCut = false
     // Shuffle so that two concurrent replies carry different rows.
-    for (const keyspace of shuffle(random, [...holdings.inRange(range, theirs)])) {
-      if (!rights.mayTell(to, keyspace.owner)) continue
+    for (const keyspace of shuffle(random, [...ownerTable.inRange(range, theirs)])) {
+      if (!rights.maySendTo(to, keyspace.owner)) continue
       let peer = theirs.get(keyspace.owner) ?? nothing
       for (;;) {
         const delta = keyspace.deltaFor(peer, chunkBytes)
@@ -127,18 +127,18 @@ export class Comparison {
 
   /** More owners than one digest holds. */
   get #isCrowded(): boolean {
-    return this.#deps.holdings.size > ownersPerDigest
+    return this.#deps.ownerTable.size > ownersPerDigest
   }
 
   #buckets(): GossipMessage {
-    const { scope, holdings } = this.#deps
-    return { type: 'buckets', scope, hashes: holdings.bucketHashes() }
+    const { scope, ownerTable } = this.#deps
+    return { type: 'buckets', scope, hashes: ownerTable.bucketHashes() }
   }
 
   /** Builds a digest without the owners that the recipient may not know about. */
   #digest(to: string, range: Range, answer: Digest['answer']): Digest {
-    const { holdings, rights } = this.#deps
-    const owners = [...holdings.summaries(range)].filter(({ owner }) => rights.mayName(to, owner))
+    const { ownerTable, rights } = this.#deps
+    const owners = [...ownerTable.summaries(range)].filter(({ owner }) => rights.mayName(to, owner))
     return this.#digestOf(range, answer, owners)
   }
 

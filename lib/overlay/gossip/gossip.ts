@@ -180,7 +180,7 @@ export class Gossip implements AsyncDisposable {
 
   /** Owners whose rows are stored in a scope, shown or hidden. */
   owners(scope: string): readonly string[] {
-    return [...(this.#scopes.get(scope)?.space.holdings() ?? [])]
+    return [...(this.#scopes.get(scope)?.space.ownersWithRows() ?? [])]
   }
 
   /** Whether rows of this owner are stored in a scope, shown or hidden. */
@@ -209,11 +209,11 @@ export class Gossip implements AsyncDisposable {
   }
 
   /** Sets an owner's membership state in one scope, or in all scopes. */
-  setOwnerState(owner: string, standing: OwnerState, scope?: string): void {
+  setOwnerState(owner: string, ownerState: OwnerState, scope?: string): void {
     const nowMs = this.#o.clock.now()
     const scopes = scope === undefined ? [...this.#scopes.keys()] : [scope]
-    for (const each of scopes) this.#change(each, (space) => space.setOwnerState(owner, standing, nowMs))
-    if (standing === 'left' || standing === 'removed') this.#heardMs.delete(owner)
+    for (const each of scopes) this.#change(each, (space) => space.setOwnerState(owner, ownerState, nowMs))
+    if (ownerState === 'left' || ownerState === 'removed') this.#heardMs.delete(owner)
   }
 
   /** Returns a table of a joined scope. The same name always gives the same instance. */
@@ -277,7 +277,7 @@ export class Gossip implements AsyncDisposable {
 
   /** Notifies tables and sets the timer. Call after every change to a scope. */
   #settle(scope: Scope): void {
-    this.#tell(scope)
+    this.#notify(scope)
     this.#armFor(scope.space.wakeAtMs)
   }
 
@@ -309,7 +309,7 @@ export class Gossip implements AsyncDisposable {
       const nowMs = this.#o.clock.now()
       if (scope.space.wakeAtMs > nowMs) continue
       this.#send(scope.space, scope.space.tick(nowMs))
-      this.#tell(scope)
+      this.#notify(scope)
     }
     this.#arm()
   }
@@ -335,7 +335,7 @@ export class Gossip implements AsyncDisposable {
     return sentBytes
   }
 
-  #tell({ space, tables }: Scope): void {
+  #notify({ space, tables }: Scope): void {
     for (const change of space.takeChanges()) {
       if (change.next !== undefined) this.#heardMs.set(change.owner, this.#o.clock.now())
       tables.get(change.table)?.changed(change)

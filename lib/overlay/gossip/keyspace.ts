@@ -83,7 +83,7 @@ export class Keyspace {
   #doubtful: Map<string, Row> | undefined
   #doubtfulBytes = 0
   /** The reset is over when this version is reached. */
-  #doubtUntil = 0
+  #unconfirmedUntil = 0
   /** When each tombstone was written. Kept only on the owner. */
   readonly #deletedAtMs = new Map<string, number>()
   #purgedMs = Number.NEGATIVE_INFINITY
@@ -231,7 +231,7 @@ export class Keyspace {
     if (delta.epoch > this.#epoch) {
       if (delta.from > 0) return 'gap'
       this.#beginEpoch(delta.epoch)
-    } else if (delta.reset && this.#max < delta.gc && this.#gc < delta.gc) this.#doubt(delta.gc)
+    } else if (delta.reset && this.#max < delta.gc && this.#gc < delta.gc) this.#markUnconfirmed(delta.gc)
     else if (delta.from > this.#max || this.#missedTombstones(delta)) return 'gap'
     // A copy that starts empty never held the rows of the purged tombstones.
     if (this.#max === 0 && this.#doubtful === undefined) this.#gc = Math.max(this.#gc, delta.gc)
@@ -240,8 +240,8 @@ export class Keyspace {
     this.#max = Math.max(this.#max, delta.to)
     if (this.#doubtful !== undefined) {
       // A row overwritten during the reset arrives later, under its new version.
-      this.#doubtUntil = Math.max(this.#doubtUntil, delta.max)
-      if (this.#max >= this.#doubtUntil) this.#sweep()
+      this.#unconfirmedUntil = Math.max(this.#unconfirmedUntil, delta.max)
+      if (this.#max >= this.#unconfirmedUntil) this.#sweep()
     }
     if (this.#max >= delta.gc) this.#forgetTombstones(delta.gc)
     return this.#max > was ? 'news' : 'known'
@@ -269,7 +269,7 @@ export class Keyspace {
     this.#insert(row)
     this.#believe(name)
     this.#max = Math.max(this.#max, row.version)
-    this.#tell(row, prev, row.value)
+    this.#notify(row, prev, row.value)
   }
 
   #insert(row: Row): void {
@@ -322,7 +322,7 @@ export class Keyspace {
   #beginEpoch(epoch: number): void {
     const gone = [...this.rows()]
     this.#forgetAll(epoch)
-    for (const row of gone) this.#tell(row, row.value, undefined)
+    for (const row of gone) this.#notify(row, row.value, undefined)
   }
 
   #forgetAll(epoch: number): void {
@@ -343,7 +343,7 @@ export class Keyspace {
   }
 
   /** Starts a reset. All rows are resent, and the rows still unconfirmed at the end are deleted. */
-  #doubt(gc: number): void {
+  #markUnconfirmed(gc: number): void {
     for (const [name, row] of this.#tombstones) {
       this.#rows.delete(name)
       this.#bytes -= rowBytes(row)
@@ -355,21 +355,21 @@ export class Keyspace {
     this.#forgetRows()
     this.#max = 0
     this.#gc = gc
-    this.#doubtUntil = gc
+    this.#unconfirmedUntil = gc
   }
 
   #sweep(): void {
     const gone = this.#doubtful ?? new Map<string, Row>()
     this.#doubtful = undefined
     this.#doubtfulBytes = 0
-    for (const row of gone.values()) this.#tell(row, row.value, undefined)
+    for (const row of gone.values()) this.#notify(row, row.value, undefined)
   }
 
   #visible(name: string): Row | undefined {
     return this.#rows.get(name) ?? this.#doubtful?.get(name)
   }
 
-  #tell({ table, key }: Row, prev: Uint8Array | undefined, next: Uint8Array | undefined): void {
+  #notify({ table, key }: Row, prev: Uint8Array | undefined, next: Uint8Array | undefined): void {
     if (prev === undefined && next === undefined) return
     this.#changed({ owner: this.owner, table, key, prev, next })
   }

@@ -37,7 +37,7 @@ export class Rights {
   }
 
   /** Whether the owner's rows may be sent to this node. */
-  mayTell(to: string, owner: string): boolean {
+  maySendTo(to: string, owner: string): boolean {
     return (this.part === 'holder' || owner === this.#o.self) && this.#tells(to, owner)
   }
 

@@ -5,9 +5,9 @@
 import { assert } from '../../base/assert.js'
 import { pick, type Random, shuffle } from '../../base/random.js'
 import { Comparison } from './comparison.js'
-import { Holdings, never } from './holdings.js'
 import { type Delta, deltaBytes, type Keyspace, nothing, type RowChange, type Summary } from './keyspace.js'
 import { chunkBytes, deltaMessages, type GossipMessage, nameForm, type OwnerSummary, rowMaxBytes } from './messages.js'
+import { never, OwnerTable } from './owner-table.js'
 import { claimedEpochMax, claimedForOthersMax, type Part, Rights, type RightsOptions } from './rights.js'
 
 /** Milliseconds and bounds of one scope's gossip. */
@@ -57,9 +57,9 @@ export type OwnerState = 'alive' | 'failed' | 'left' | 'removed' | 'unlisted'
 /** Above this many owners a reader compares proportionally less often. Pushes use links and are rarely lost. */
 const ownersPerReaderSync = 50
 /** Readers and authors double their comparison interval while idle, up to this multiple of `syncMs`. */
-const calmMax = 8
+const backoffMax = 8
 /** Holders repair each other's losses, so they begin to slow down one comparison later, and stop at this multiple. */
-const holderCalmMax = 4
+const holderBackoffMax = 4
 /**
  * A node that is missing rows compares again early, at most this many times in a row and rarely after that. Without the limit,
  * constant writes would make every node compare without pause.
@@ -104,7 +104,7 @@ export class Space {
   readonly #random: Random
   readonly #timing: SpaceTiming
   readonly #rights: Rights
-  readonly #holdings: Holdings
+  readonly #ownerTable: OwnerTable
   readonly #comparison: Comparison
   readonly #hot = new Map<string, Hot>()
   /** The number of owners dropped for exceeding the size limits. */
@@ -126,7 +126,7 @@ export class Space {
   /** Something happened since the last tick. */
   #stirred = false
   /** Comparisons since something happened. */
-  #calm = 0
+  #quietRounds = 0
   /** More rows may be missing: a comparison brought many rows, or a requested gap is still open. */
   #isBehind = false
   /** The earliest time for the next early comparison. */
@@ -143,12 +143,12 @@ export class Space {
     this.#random = random
     this.#timing = { ...defaultSpaceTiming, ...timing }
     this.#rights = new Rights(options)
-    this.#holdings = new Holdings(self, epoch)
-    this.#comparison = new Comparison({ scope, holdings: this.#holdings, rights: this.#rights, random })
+    this.#ownerTable = new OwnerTable(self, epoch)
+    this.#comparison = new Comparison({ scope, ownerTable: this.#ownerTable, rights: this.#rights, random })
   }
 
   get ownEpoch(): number {
-    return this.#holdings.own.summary.epoch
+    return this.#ownerTable.own.summary.epoch
   }
 
   /** When `tick` is next due. Lies in the past if there is work now. */
@@ -159,17 +159,17 @@ export class Space {
 
   /** Owners whose rows are shown. */
   *owners(): Generator<string, void> {
-    for (const owner of this.#holdings.owners()) if (!this.#holdings.isHidden(owner)) yield owner
+    for (const owner of this.#ownerTable.owners()) if (!this.#ownerTable.isHidden(owner)) yield owner
   }
 
   get(owner: string, table: string, key: string): Uint8Array | undefined {
-    return this.#holdings.isHidden(owner) ? undefined : this.#holdings.get(owner)?.get(table, key)
+    return this.#ownerTable.isHidden(owner) ? undefined : this.#ownerTable.get(owner)?.get(table, key)
   }
 
   /** Live rows of a table, of owners that are not hidden. */
   *rows(table: string): Generator<{ readonly owner: string; readonly key: string; readonly value: Uint8Array }, void> {
     for (const owner of this.owners()) {
-      for (const { table: of, key, value } of this.#holdings.get(owner)?.rows() ?? []) {
+      for (const { table: of, key, value } of this.#ownerTable.get(owner)?.rows() ?? []) {
         if (of === table && value !== undefined) yield { owner, key, value }
       }
     }
@@ -177,12 +177,12 @@ export class Space {
 
   /** The local version summary of an owner, even a hidden owner. */
   summary(owner: string): Summary | undefined {
-    return this.#holdings.get(owner)?.summary
+    return this.#ownerTable.get(owner)?.summary
   }
 
   /** Republishes the local rows under `epoch`, if that is higher than the current epoch. */
   outlive(epoch: number): void {
-    const { own } = this.#holdings
+    const { own } = this.#ownerTable
     if (epoch <= own.summary.epoch) return
     own.beginAgain(epoch)
     this.#heat(own, 0)
@@ -192,7 +192,7 @@ export class Space {
   write(table: string, key: string, value: Uint8Array): void {
     assert(nameForm.test(table) && nameForm.test(key), 'names are short and plain')
     assert(value.length <= rowMaxBytes, 'a row is small')
-    const { own } = this.#holdings
+    const { own } = this.#ownerTable
     const { max } = own.summary
     own.write(table, key, value)
     this.#heat(own, max)
@@ -200,7 +200,7 @@ export class Space {
 
   /** Removes a row that this node owns. */
   remove(table: string, key: string, nowMs: number): void {
-    const { own } = this.#holdings
+    const { own } = this.#ownerTable
     const { max } = own.summary
     own.remove(table, key, nowMs)
     this.#heat(own, max)
@@ -243,28 +243,28 @@ export class Space {
       this.#readers = new Set()
       for (const owner of [...this.#hot.keys()].filter(others)) this.#hot.delete(owner)
     }
-    if (part === 'author') for (const owner of this.#holdings.owners().filter(others)) this.#holdings.forget(owner)
+    if (part === 'author') for (const owner of this.#ownerTable.owners().filter(others)) this.#ownerTable.forget(owner)
     this.#compareSoon()
   }
 
   /** All known owners, including owners with no rows left. */
   known(): readonly string[] {
-    return this.#holdings.owners()
+    return this.#ownerTable.owners()
   }
 
   /** Owners that have rows, visible or hidden. */
-  *holdings(): Generator<string, void> {
-    for (const owner of this.#holdings.owners()) if (this.holds(owner)) yield owner
+  *ownersWithRows(): Generator<string, void> {
+    for (const owner of this.#ownerTable.owners()) if (this.holds(owner)) yield owner
   }
 
   /** Whether rows of this owner are stored, shown or hidden. */
   holds(owner: string): boolean {
-    return this.#holdings.get(owner)?.isEmpty === false
+    return this.#ownerTable.get(owner)?.isEmpty === false
   }
 
   /** Whether rows of this owner would not be shown. */
   hides(owner: string): boolean {
-    return this.#holdings.isHidden(owner)
+    return this.#ownerTable.isHidden(owner)
   }
 
   /** Owners that readers reported since the last call and this holder lacks. Every holder that knew them may have been lost. */
@@ -279,10 +279,10 @@ export class Space {
    * @param epoch the epoch that readers hold, for an owner unknown to this holder
    */
   retract(owner: string, epoch?: number): void {
-    const current = this.#holdings.get(owner)
-    if (owner === this.#self || this.#holdings.rejectedEpoch(owner) !== undefined) return
+    const current = this.#ownerTable.get(owner)
+    if (owner === this.#self || this.#ownerTable.rejectedEpoch(owner) !== undefined) return
     if (epoch === undefined && (current === undefined || current.isEmpty)) return
-    const keyspace = current ?? this.#holdings.open(owner, epoch ?? nothing.epoch)
+    const keyspace = current ?? this.#ownerTable.open(owner, epoch ?? nothing.epoch)
     if (keyspace.summary.epoch >= never - 1)
       this.#drop(owner, never) // no higher epoch is left
     else {
@@ -291,31 +291,31 @@ export class Space {
     }
   }
 
-  setOwnerState(owner: string, standing: OwnerState, nowMs: number): void {
+  setOwnerState(owner: string, ownerState: OwnerState, nowMs: number): void {
     if (owner === this.#self) return
-    if (standing === 'alive') {
-      this.#holdings.readmit(owner)
-      this.#holdings.reveal(owner)
+    if (ownerState === 'alive') {
+      this.#ownerTable.readmit(owner)
+      this.#ownerTable.reveal(owner)
     }
-    if (standing === 'unlisted') this.#holdings.pardon(owner)
-    if (standing === 'failed') this.#holdings.hide(owner, nowMs)
-    if (standing === 'left') this.#holdings.hide(owner, nowMs - this.#timing.hideMs + objectionMs)
-    if (standing === 'removed') this.#drop(owner, never)
+    if (ownerState === 'unlisted') this.#ownerTable.pardon(owner)
+    if (ownerState === 'failed') this.#ownerTable.hide(owner, nowMs)
+    if (ownerState === 'left') this.#ownerTable.hide(owner, nowMs - this.#timing.hideMs + objectionMs)
+    if (ownerState === 'removed') this.#drop(owner, never)
   }
 
   /** Visible changes since the last call, in order. */
   takeChanges(): readonly RowChange[] {
-    return this.#holdings.takeChanges()
+    return this.#ownerTable.takeChanges()
   }
 
   /** To be called every `flushMs`, or as soon after `wakeAtMs`. */
   tick(nowMs: number): Send[] {
     const { tombstoneMs, hideMs } = this.#timing
-    this.#holdings.own.purge(nowMs, tombstoneMs)
-    for (const owner of this.#holdings.hiddenFor(hideMs, nowMs)) {
+    this.#ownerTable.own.purge(nowMs, tombstoneMs)
+    for (const owner of this.#ownerTable.hiddenFor(hideMs, nowMs)) {
       const epoch = this.summary(owner)?.epoch
       // An owner that never sent rows has no epoch to refuse.
-      if (epoch === undefined) this.#holdings.forget(owner)
+      if (epoch === undefined) this.#ownerTable.forget(owner)
       else this.#drop(owner, epoch)
     }
     if (this.#stirred) this.#dueMs = Math.min(this.#dueMs, nowMs + this.#delayMs(this.#mayHurry(nowMs)))
@@ -323,7 +323,7 @@ export class Space {
     if (nowMs - this.#agedMs >= hideMs / 24) {
       this.#agedMs = nowMs
       // After twice `hideMs` no node still holds the rows, so none can resend them.
-      this.#holdings.expireRejected(2 * hideMs, nowMs)
+      this.#ownerTable.expireRejected(2 * hideMs, nowMs)
     }
     const sends = this.#flush()
     if (nowMs >= this.#dueMs) {
@@ -334,7 +334,7 @@ export class Space {
       }
       this.#dueMs = nowMs + this.#delayMs()
       this.#gapsRequested.clear()
-      this.#calm++
+      this.#quietRounds++
       const to = this.#partners.some((partner) => this.#greeted.has(partner)) ? undefined : pick(this.#random, this.#partners)
       if (to !== undefined) this.#greeted.add(to)
     }
@@ -379,7 +379,7 @@ export class Space {
   #recordClaims(from: string, owners: readonly OwnerSummary[]): void {
     if (this.#rights.part !== 'holder' || !this.#readers.has(from)) return
     for (const { owner, epoch, max } of owners) {
-      const isKnown = this.#holdings.get(owner) !== undefined
+      const isKnown = this.#ownerTable.get(owner) !== undefined
       if (max === 0 || epoch > claimedForOthersMax || isKnown || this.#claims.size >= claimsMax) continue
       this.#claims.set(owner, Math.max(epoch, this.#claims.get(owner) ?? 0))
     }
@@ -413,7 +413,7 @@ export class Space {
       if (bytes >= relayBytes) break
       if (hot.restsLeft-- > 0) continue
       this.#hot.delete(owner)
-      const keyspace = this.#holdings.get(owner)
+      const keyspace = this.#ownerTable.get(owner)
       if (keyspace?.isComplete !== true) continue
       const { epoch, max } = keyspace.summary
       const { from, pushed } = hot.epoch === epoch ? hot : { from: 0, pushed: 0 }
@@ -428,11 +428,11 @@ export class Space {
       this.#hot.set(owner, { epoch, from: pushed, pushed: max, restsLeft })
     }
     const messages = deltaMessages(this.#scope, deltas, { push: true })
-    return [...to.flatMap((node) => messages.map((message) => ({ to: node, message }))), ...this.#tellReaders(firsts)]
+    return [...to.flatMap((node) => messages.map((message) => ({ to: node, message }))), ...this.#pushToReaders(firsts)]
   }
 
   /** Pushes the same messages to all readers, so that they are encoded once. Skips a reader that wrote all the rows itself. */
-  #tellReaders(deltas: readonly Delta[]): Send[] {
+  #pushToReaders(deltas: readonly Delta[]): Send[] {
     if (deltas.length === 0) return []
     const messages = deltaMessages(this.#scope, deltas, { push: true })
     const readers = [...this.#readers].filter((reader) => deltas.some(({ owner }) => owner !== reader))
@@ -441,7 +441,7 @@ export class Space {
 
   #compareSoon(): void {
     this.#dueMs = Number.NEGATIVE_INFINITY
-    this.#calm = 0
+    this.#quietRounds = 0
   }
 
   /** Whether the next comparison may run early. */
@@ -451,7 +451,7 @@ export class Space {
 
   /** Charges an early comparison to the `hurriesMax` allowance. */
   #hurry(nowMs: number): void {
-    const periodMs = this.#timing.syncMs * this.#crowd * calmMax
+    const periodMs = this.#timing.syncMs * this.#crowd * backoffMax
     this.#hurriesFromMs = Math.max(this.#hurriesFromMs, nowMs - hurriesMax * periodMs) + periodMs
     this.#isBehind = false
     this.#owesReaders = true
@@ -459,14 +459,15 @@ export class Space {
 
   /** Factor on a reader's comparison interval. Without it the holders' load would grow with readers × owners. */
   get #crowd(): number {
-    return this.#holdings.ownerCount / ownersPerReaderSync
+    return this.#ownerTable.ownerCount / ownersPerReaderSync
   }
 
   #delayMs(isHurried = false): number {
     const { part } = this.#rights
     const crowd = part === 'reader' && !isHurried ? this.#crowd : 1
-    const calm = part === 'holder' ? Math.min(holderCalmMax, 2 ** (this.#calm - 1)) : Math.min(calmMax, 2 ** this.#calm)
-    return this.#timing.syncMs * Math.max(1, crowd, calm) * (0.75 + this.#random() / 2)
+    const backoff =
+      part === 'holder' ? Math.min(holderBackoffMax, 2 ** (this.#quietRounds - 1)) : Math.min(backoffMax, 2 ** this.#quietRounds)
+    return this.#timing.syncMs * Math.max(1, crowd, backoff) * (0.75 + this.#random() / 2)
   }
 
   #onDeltas(from: string, { deltas, push, more }: Extract<GossipMessage, { type: 'deltas' }>): readonly GossipMessage[] {
@@ -478,9 +479,9 @@ export class Space {
     for (const delta of deltas) {
       if (delta.owner === this.#self) this.#meetOwnPast(from, delta)
       if (!this.#rights.mayHear(from, delta)) continue
-      if (delta.epoch <= (this.#holdings.rejectedEpoch(delta.owner) ?? -1)) continue
-      this.#holdings.readmit(delta.owner)
-      const keyspace = this.#holdings.get(delta.owner) ?? this.#holdings.open(delta.owner, nothing.epoch)
+      if (delta.epoch <= (this.#ownerTable.rejectedEpoch(delta.owner) ?? -1)) continue
+      this.#ownerTable.readmit(delta.owner)
+      const keyspace = this.#ownerTable.get(delta.owner) ?? this.#ownerTable.open(delta.owner, nothing.epoch)
       const before = keyspace.summary
       const applied = keyspace.apply(delta)
       if (applied !== 'old') heard.push(delta.owner)
@@ -516,7 +517,7 @@ export class Space {
    * If an authorised peer knows a later epoch or version of this node, the local epoch was lost. Moves above the peer's epoch.
    */
   #meetOwnPast(from: string, { epoch, max }: Summary): void {
-    const { epoch: ownEpoch, max: ownMax } = this.#holdings.own.summary
+    const { epoch: ownEpoch, max: ownMax } = this.#ownerTable.own.summary
     if (!this.#rights.mayHearOfSelf(from)) return
     if (epoch >= claimedEpochMax) return // this node was removed, or the epoch is invalid
     if (epoch < ownEpoch || (epoch === ownEpoch && max <= ownMax)) return
@@ -539,7 +540,7 @@ export class Space {
   /** Resets the idle backoff of comparisons, because pushes may be lost. */
   #stir(): void {
     this.#stirred = true
-    this.#calm = 0
+    this.#quietRounds = 0
   }
 
   /** Drops an owner that exceeded the size limits, and refuses its rows until its next epoch. */
@@ -549,7 +550,7 @@ export class Space {
   }
 
   #drop(owner: string, rejectedEpoch: number): void {
-    this.#holdings.drop(owner, rejectedEpoch)
+    this.#ownerTable.drop(owner, rejectedEpoch)
     this.#hot.delete(owner)
   }
 }

@@ -11,7 +11,7 @@ import { SyncBudget } from './sync-budget.js'
 /** Delay before acting on a digest mismatch, which updates in flight may repair. */
 const settleMs = 300
 /** While updates keep arriving, a sync is postponed for one to two times this duration. */
-const patienceMs = 2000
+const syncDelayMs = 2000
 /** A reply that takes longer counts as lost. */
 const responseMs = 150
 /** Minimum intervals between sync requests: normally, and while catching up. */
@@ -80,7 +80,7 @@ export class Sync {
       this.#patientUntilMs = undefined
       return
     }
-    this.#patientUntilMs ??= nowMs + patienceMs * (1 + this.#local.random())
+    this.#patientUntilMs ??= nowMs + syncDelayMs * (1 + this.#local.random())
     this.#remind(from)
     if (!this.#isWaiting && nowMs - this.#requestedMs >= pauseMs) this.#settle(from, table.digest)
   }
@@ -88,8 +88,8 @@ export class Sync {
   /** Resends recently finished rumours, which saves a sync if the member missed them. Skipped while other rumours are active. */
   #remind(from: NodeId): void {
     const { rumours, table, nowMs } = this.#local
-    if (rumours.size > 0 || nowMs - rumours.toldMs > remindMs || !this.#responseBudget.hasPlenty(nowMs)) return
-    const records = rumours.told.filter((record) => {
+    if (rumours.size > 0 || nowMs - rumours.completedMs > remindMs || !this.#responseBudget.hasPlenty(nowMs)) return
+    const records = rumours.completed.filter((record) => {
       const current = table.get(record.id)
       return current !== undefined && compareRecords(record, current) === 0
     })
@@ -150,21 +150,21 @@ export class Sync {
     let byId: ReadonlyMap<NodeId, Brief | MemberRecord> | undefined
     // Lookups dominate the cost of a large sync. Try the same position first, since both tables mostly have the same order.
     for (const [at, record] of table.inBuckets(buckets, count).entries()) {
-      let told = briefs[at]
-      if (told === record) {
+      let remote = briefs[at]
+      if (remote === record) {
         known++ // members in one process share record objects
         continue
       }
-      if (told?.id !== record.id) {
+      if (remote?.id !== record.id) {
         byId ??= new Map(briefs.map((each) => [each.id, each]))
-        told = byId.get(record.id)
+        remote = byId.get(record.id)
       }
-      if (told === undefined) {
+      if (remote === undefined) {
         if (isHere(record)) offered.push(record)
         continue
       }
       known++
-      const brief = briefOf(told)
+      const brief = briefOf(remote)
       const ourVersion = storedVersion(record)
       if (isNewer(brief, brief.profileVersion, record, ourVersion) && !this.#leavesToAccused(brief, record)) wanted.push(brief.id)
       if (isNewer(record, ourVersion, brief, brief.profileVersion) && !this.#leavesToAccused(record, brief)) offered.push(record)
@@ -235,7 +235,7 @@ export class Sync {
    * Counts incoming updates. Random gossip loses part of a burst, and the next ping would take up to a second to show that. After
    * a burst, this member therefore syncs with others until its table stops changing.
    */
-  heard(updates: number): void {
+  countUpdates(updates: number): void {
     if (updates === 0 || this.#isAwaitingQuiet) return
     const { nowMs } = this.#local
     this.#burstCount = updates + (nowMs - this.#burstMs > quietMs ? 0 : this.#burstCount)

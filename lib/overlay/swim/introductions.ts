@@ -31,7 +31,7 @@ export class Introductions {
   #newcomers: MemberRecord[] = []
   /** Members that joined meanwhile through other nodes, which may not have known our newcomers yet. */
   #others: MemberRecord[] = []
-  #toldMs = Number.NEGATIVE_INFINITY
+  #announcedMs = Number.NEGATIVE_INFINITY
 
   constructor(local: Introducer) {
     this.#local = local
@@ -57,18 +57,18 @@ export class Introductions {
     const isOurs = newcomer.id === from && this.#guests.delete(from) && this.reachAll
     if (isOurs) {
       this.#newcomers.push(newcomer)
-      if (this.#newcomers.length === 1) this.#tellSoon()
+      if (this.#newcomers.length === 1) this.#announceSoon()
     } else if (this.#newcomers.length > 0 && this.#others.length < tellableMax) this.#others.push(newcomer)
     return isOurs
   }
 
-  #tellSoon(): void {
-    this.#local.timers.at(Math.max(this.#local.nowMs + gatherMs, this.#toldMs + betweenMs), () => this.#tell())
+  #announceSoon(): void {
+    this.#local.timers.at(Math.max(this.#local.nowMs + gatherMs, this.#announcedMs + betweenMs), () => this.#announce())
   }
 
-  #tell(): void {
+  #announce(): void {
     const [newcomers, all] = [this.#newcomers, [...this.#newcomers, ...this.#others]]
-    ;[this.#newcomers, this.#others, this.#toldMs] = [[], [], this.#local.nowMs]
+    ;[this.#newcomers, this.#others, this.#announcedMs] = [[], [], this.#local.nowMs]
     const areNew = new Set(newcomers.map(({ id }) => id))
     for (const { id } of this.#local.someone(tellableMax, isAlive))
       this.#local.sendAll(id, { type: 'gossip' }, areNew.has(id) ? all : newcomers)

@@ -120,10 +120,10 @@ export type Belief = (accuser: NodeId) => boolean
 export function mergeAccusations(
   current: readonly Accusation[],
   more: readonly Accusation[],
-  isBelieved: Belief = everyone,
+  isCredible: Belief = everyone,
 ): readonly Accusation[] {
   // Fast path: the same accusations arrive many times.
-  if (more === current || more.every((each) => addsNothing(each, current, isBelieved))) return current
+  if (more === current || more.every((each) => addsNothing(each, current, isCredible))) return current
   const merged = [...current]
   for (const each of more) {
     const at = merged.findIndex(({ by }) => by === each.by)
@@ -132,18 +132,18 @@ export function mergeAccusations(
   }
   merged.sort(compareAccusations)
   if (merged.length <= accusationsMax) return merged
-  const first = merged.filter(({ by }) => isBelieved(by))
-  const retained = [...first, ...merged.filter(({ by }) => !isBelieved(by))].slice(0, accusationsMax).sort(compareAccusations)
+  const first = merged.filter(({ by }) => isCredible(by))
+  const retained = [...first, ...merged.filter(({ by }) => !isCredible(by))].slice(0, accusationsMax).sort(compareAccusations)
   return retained.every((each, at) => each === current[at]) ? current : retained
 }
 
 const everyone: Belief = () => true
 
-function addsNothing(each: Accusation, current: readonly Accusation[], isBelieved: Belief): boolean {
+function addsNothing(each: Accusation, current: readonly Accusation[], isCredible: Belief): boolean {
   if (current.some(({ by, saw }) => by === each.by && weights[saw] >= weights[each.saw])) return true
   const last = current[accusationsMax - 1]
   if (last === undefined || compareAccusations(each, last) < 0) return false
-  return !isBelieved(each.by) || current.every(({ by }) => isBelieved(by))
+  return !isCredible(each.by) || current.every(({ by }) => isCredible(by))
 }
 
 function compareAccusations(one: Accusation, other: Accusation): number {

@@ -46,10 +46,10 @@ export type SwimMessage =
 /** A record without accusations and profile. `profileVersion` is the version stored, which may lag the version announced. */
 export type Brief = Pick<MemberRecord, 'id' | 'epoch' | 'incarnation' | 'state' | 'profileVersion'>
 
-export function briefOf(told: Brief | MemberRecord): Brief {
-  if (!('profile' in told)) return told
-  const profileVersion = told.profile?.version ?? 0
-  return profileVersion === told.profileVersion ? told : { ...told, profileVersion }
+export function briefOf(brief: Brief | MemberRecord): Brief {
+  if (!('profile' in brief)) return brief
+  const profileVersion = brief.profile?.version ?? 0
+  return profileVersion === brief.profileVersion ? brief : { ...brief, profileVersion }
 }
 
 /**

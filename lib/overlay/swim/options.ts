@@ -28,7 +28,7 @@ export interface SwimOptions {
   readonly packetBytesMax?: number
   /** How long a paused process whose host accepts connections counts as degraded rather than dead. Default 30,000. */
   readonly pauseToleranceMs?: number
-  /** How long two refusals wait for a sign of life before they are believed. Default 100. */
+  /** How long two refusals wait for a sign of life before they are trusted. Default 100. */
   readonly refusedWindowMs?: number
   /** How long dead and left members are remembered, so that a late rumour cannot bring them back. Default 24 hours. */
   readonly tombstoneMs?: number

@@ -36,7 +36,7 @@ interface Probe {
   /** True while an ack can only belong to the first ping, so that it gives a valid round-trip time. */
   isTimed: boolean
   /** Relays that have not replied, not even with a nack. */
-  readonly unheard: Set<NodeId>
+  readonly pendingRelays: Set<NodeId>
   relays: number
   isDialled: boolean
   /** What trying to connect showed. */
@@ -192,7 +192,7 @@ export class Prober {
   }
 
   onNack(from: NodeId, seq: number): void {
-    this.#probes.get(seq)?.unheard.delete(from)
+    this.#probes.get(seq)?.pendingRelays.delete(from)
   }
 
   /** Pings a target for another member. Sends a nack if no ack arrives within 80% of the requester's remaining time. */
@@ -285,7 +285,7 @@ export class Prober {
       sentMs: nowMs,
       deadlineMs,
       isTimed: true,
-      unheard: new Set(),
+      pendingRelays: new Set(),
       relays: 0,
       isDialled: false,
       triage: undefined,
@@ -329,7 +329,7 @@ export class Prober {
     // Attach the suspicion. If our rumours do not spread, the suspect would otherwise ack the relay and never refute.
     const suspicions = member.state === 'alive' ? [] : [inShort(member)]
     for (const { id } of relays) {
-      probe.unheard.add(id)
+      probe.pendingRelays.add(id)
       this.#local.sendSurely(id, { type: 'ping-req', seq: probe.seq, target: probe.id, remainingMs }, suspicions)
     }
     // From here on a response may be to any of several pings.
@@ -375,18 +375,19 @@ export class Prober {
   #fail(probe: Probe): void {
     this.#end(probe)
     // Missing nacks suggest that our own network is at fault.
-    const { relays, unheard } = probe
+    const { relays, pendingRelays } = probe
     const member = this.#local.table.get(probe.id)
-    if (relays > 0 || member === undefined || !isDegraded(member)) this.#local.awareness.add(relays === 0 ? 1 : unheard.size)
+    if (relays > 0 || member === undefined || !isDegraded(member))
+      this.#local.awareness.add(relays === 0 ? 1 : pendingRelays.size)
     // If the member restarted meanwhile, the failed probe proves nothing about the new process.
     const isReplaced = member?.epoch !== probe.epoch
     // A reply from any relay shows that our network works. A local error then concerns the target (no route, or its name is
     // gone).
-    const isOurFault = probe.triage === 'local' && unheard.size === relays
+    const isOurFault = probe.triage === 'local' && pendingRelays.size === relays
     if (isOurFault || isReplaced) return
     // A silent relay may have failed with the target. Probe it now, because random probing is slow to find all of a mass failure.
-    const [silent] = unheard
-    if (silent !== undefined && unheard.size < relays && this.underWay < pursuedMax) this.check(silent)
+    const [silent] = pendingRelays
+    if (silent !== undefined && pendingRelays.size < relays && this.underWay < pursuedMax) this.check(silent)
     this.#onResult(probe.id, probe.triage === undefined || probe.triage === 'local' ? 'silent' : probe.triage)
   }
 

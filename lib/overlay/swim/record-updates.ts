@@ -21,7 +21,7 @@ import type { Local } from './shared-state.js'
 import { Suspicions } from './suspicions.js'
 
 /** Minimum intervals between notices to a suspect, and to a degraded member, which is overloaded and also learns from pings. */
-const [tellAgainMs, tellDegradedAgainMs] = [500, 5000]
+const [resendMs, resendDegradedMs] = [500, 5000]
 /** Minimum interval between raises of our own epoch. */
 const outbidMs = 1000
 /** Limit on the table size, tombstones included, because an attacker can invent ids for free. */
@@ -48,7 +48,7 @@ export class Ledger {
   /** Removed from the cluster for good. */
   readonly removed = new Set<NodeId>()
   readonly #goneSince = new Map<NodeId, number>()
-  readonly #told = new Map<NodeId, number>()
+  readonly #sentAtMs = new Map<NodeId, number>()
   readonly #checks = new TokenBucket(checksMax, checksPerSecond)
   #isLeaving = false
   #outbidMs = Number.NEGATIVE_INFINITY
@@ -70,7 +70,7 @@ export class Ledger {
   }
 
   /** Records a packet from a member. A packet from a member considered dead reveals a partition. */
-  heard(from: NodeId, epoch: number): void {
+  recordContact(from: NodeId, epoch: number): void {
     const current = this.#local.table.get(from)
     if (current?.state === 'dead' && current.epoch === epoch) this.#divide()
   }
@@ -88,8 +88,8 @@ export class Ledger {
     const current = this.#local.table.get(record.id)
     if (current === undefined) {
       if (this.#local.table.size >= membersMax) return false
-      const isToldByUs = this.#local.introductions.take(record, from)
-      return this.#accept(record, origin === 'history' || isToldByUs ? 'history' : 'news')
+      const isIntroducedByUs = this.#local.introductions.take(record, from)
+      return this.#accept(record, origin === 'history' || isIntroducedByUs ? 'history' : 'news')
     }
     const order = compareRecords(record, current)
     if (order < 0) return this.#takeProfile(current, record, origin)
@@ -136,7 +136,7 @@ export class Ledger {
     const { id, epoch, incarnation, state, profileVersion } = death
     if (this.#prober.isProbing(id) || !this.#checks.take(this.#local.nowMs)) return
     // Omit the accusations, so that the member does not reply to each accuser separately.
-    this.tell(id, { id, epoch, incarnation, state, profileVersion, profile: undefined, accusations: [] })
+    this.sendRecord(id, { id, epoch, incarnation, state, profileVersion, profile: undefined, accusations: [] })
     this.#prober.check(id)
   }
 
@@ -275,9 +275,9 @@ export class Ledger {
       if (!this.#outbid(self.epoch, profile) && isPossible) this.#local.after(outbidMs, () => this.publishIncarnation(change))
       return
     }
-    const told = { ...(profile as Profile), version: incarnation }
+    const announced = { ...(profile as Profile), version: incarnation }
     this.publish(
-      revised(self, change === undefined ? { incarnation } : { incarnation, profileVersion: incarnation, profile: told }),
+      revised(self, change === undefined ? { incarnation } : { incarnation, profileVersion: incarnation, profile: announced }),
     )
   }
 
@@ -289,11 +289,11 @@ export class Ledger {
   }
 
   /** Sends a member the record that we hold about it. Rate limited. */
-  tell(id: NodeId, record: MemberRecord): void {
+  sendRecord(id: NodeId, record: MemberRecord): void {
     const { nowMs } = this.#local
-    const againMs = isDegraded(record) ? tellDegradedAgainMs : tellAgainMs
-    if (nowMs - (this.#told.get(id) ?? Number.NEGATIVE_INFINITY) < againMs) return
-    this.#told.set(id, nowMs)
+    const againMs = isDegraded(record) ? resendDegradedMs : resendMs
+    if (nowMs - (this.#sentAtMs.get(id) ?? Number.NEGATIVE_INFINITY) < againMs) return
+    this.#sentAtMs.set(id, nowMs)
     this.#local.send(id, { type: 'gossip' }, { records: [inShort(record)] })
   }
 
@@ -333,7 +333,7 @@ export class Ledger {
       const record = table.get(id)
       if (record?.state === 'alive') this.event('alive', record)
     }
-    for (const [id, atMs] of this.#told) if (nowMs - atMs > tellDegradedAgainMs) this.#told.delete(id)
+    for (const [id, atMs] of this.#sentAtMs) if (nowMs - atMs > resendDegradedMs) this.#sentAtMs.delete(id)
     for (const [id, atMs] of this.#goneSince) {
       if (nowMs - atMs < options.tombstoneMs) continue
       this.#goneSince.delete(id)

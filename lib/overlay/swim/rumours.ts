@@ -46,7 +46,7 @@ const kinds = 3
 /** At this limit the most-sent rumour is evicted. Members that missed it catch up through digests. */
 const rumoursMax = 2048
 /** Finished rumours kept for members that missed them. */
-const toldMax = 16
+const completedMax = 16
 /** A packet counts as full after this many rumours did not fit. */
 const missesMax = 4
 
@@ -63,9 +63,9 @@ export class Rumours {
   #pressing = 0
   /** The number of rumours about dead members. */
   #dead = 0
-  #told: readonly MemberRecord[] = []
-  /** When the newest rumour in `told` finished. */
-  toldMs = Number.NEGATIVE_INFINITY
+  #completed: readonly MemberRecord[] = []
+  /** When the newest rumour in `completed` finished. */
+  completedMs = Number.NEGATIVE_INFINITY
 
   constructor(own: NodeId) {
     this.#own = own
@@ -81,8 +81,8 @@ export class Rumours {
   }
 
   /** The latest rumours that completed all their transmissions. */
-  get told(): readonly MemberRecord[] {
-    return this.#told
+  get completed(): readonly MemberRecord[] {
+    return this.#completed
   }
 
   add(record: MemberRecord, pace: Pace = 'pressing'): void {
@@ -101,7 +101,7 @@ export class Rumours {
       this.#shelf(known).add(known)
       return
     }
-    if (this.size >= rumoursMax) this.#dropMostTold()
+    if (this.size >= rumoursMax) this.#dropMostSent()
     const rumour: Rumour = { record, kind, sizeBytes: recordBytes(record), pace, sent: 0, before: undefined, after: undefined }
     this.#byMember.set(record.id, rumour)
     this.#shelf(rumour).add(rumour)
@@ -116,7 +116,7 @@ export class Rumours {
 
   /** Drops all death rumours, including finished ones. */
   dropDead(): void {
-    this.#told = this.#told.filter((record) => !isDead(record))
+    this.#completed = this.#completed.filter((record) => !isDead(record))
     if (this.#dead === 0) return
     for (const [id, { record }] of this.#byMember) if (isDead(record)) this.drop(id)
   }
@@ -155,11 +155,11 @@ export class Rumours {
     this.#remove(rumour)
     // Suspicions expire on their own and are not worth resending.
     if (record.state === 'suspect') return
-    this.#told = [record, ...this.#told.slice(0, toldMax - 1)]
-    this.toldMs = nowMs
+    this.#completed = [record, ...this.#completed.slice(0, completedMax - 1)]
+    this.completedMs = nowMs
   }
 
-  #dropMostTold(): void {
+  #dropMostSent(): void {
     for (let at = this.#shelves.length - 1; at >= 0; at--) {
       const rumour = this.#shelves[at]?.first
       if (rumour === undefined) continue

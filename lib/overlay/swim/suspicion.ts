@@ -17,7 +17,7 @@ export interface Case {
   /** When the suspect's last packet arrived during this suspicion. */
   readonly heardMs: number | undefined
   /** Our own health score, when nobody but us accuses; else 0. */
-  readonly doubt: number
+  readonly localHealth: number
 }
 
 /**
@@ -31,7 +31,7 @@ export interface Case {
  * @see Lifeguard (arXiv 1707.00788) §IV-B
  */
 export function deadAtMs(evidence: Case, options: ResolvedSwimOptions): number {
-  const { credible, members, sinceMs, refusedMs, degradedMs, heardMs, doubt } = evidence
+  const { credible, members, sinceMs, refusedMs, degradedMs, heardMs, localHealth } = evidence
   if (credible.length === 0) return Number.POSITIVE_INFINITY
   const refusals = credible.filter(({ saw }) => saw === 'refused').length
   if (refusedMs !== undefined && (heardMs === undefined || heardMs < refusedMs) && refusals >= witnessesNeeded(members)) {
@@ -43,7 +43,7 @@ export function deadAtMs(evidence: Case, options: ResolvedSwimOptions): number {
   const hopedFor = Math.min(options.confirmations, members - 2)
   const confirmations = Math.min(hopedFor, credible.length - 1)
   const part = hopedFor <= 0 ? 1 : Math.log(confirmations + 1) / Math.log(hopedFor + 1)
-  const silentMs = sinceMs + (maxMs - (maxMs - minMs) * part) * (1 + doubt / 4)
+  const silentMs = sinceMs + (maxMs - (maxMs - minMs) * part) * (1 + localHealth / 4)
   return degradedMs === undefined ? silentMs : Math.max(silentMs, degradedMs + options.pauseToleranceMs)
 }
 
@@ -52,6 +52,6 @@ export function witnessesNeeded(members: number): number {
   return members <= 2 ? 1 : 2
 }
 
-export function credibleOf(accusations: readonly Accusation[], isBelieved: (accuser: NodeId) => boolean): readonly Accusation[] {
-  return accusations.filter(({ by }) => isBelieved(by))
+export function credibleOf(accusations: readonly Accusation[], isCredible: (accuser: NodeId) => boolean): readonly Accusation[] {
+  return accusations.filter(({ by }) => isCredible(by))
 }

@@ -72,12 +72,12 @@ export class Suspicions {
     if (current === undefined || id === this.#local.id || current.state === 'left' || current.state === 'dead') return
     const what = saw === 'refused' && !this.#isTelling(current) ? 'silent' : saw
     const accusations = this.together(current.accusations, [{ by: this.#local.id, saw: what }])
-    const isNews = accusations !== current.accusations
-    if (isNews) this.#callbacks.publish(revised(current, { state: 'suspect', accusations }))
+    const hasChanged = accusations !== current.accusations
+    if (hasChanged) this.#callbacks.publish(revised(current, { state: 'suspect', accusations }))
     const suspicion = this.#open.get(id)
     if (suspicion === undefined) return
     this.#recheckLater(id)
-    if (isNews) this.#tellObservers(id)
+    if (hasChanged) this.#notifyObservers(id)
   }
 
   /** A connection to this member was refused, outside of any probe. */
@@ -123,7 +123,7 @@ export class Suspicions {
   }
 
   /** A packet of the member itself arrived. */
-  heard(id: NodeId): void {
+  recordContact(id: NodeId): void {
     const suspicion = this.#open.get(id)
     if (suspicion === undefined) return
     suspicion.heardMs = Math.trunc(this.#local.nowMs)
@@ -132,7 +132,7 @@ export class Suspicions {
 
   /** `mergeAccusations` with this member's view of credibility. */
   together(current: readonly Accusation[], more: readonly Accusation[]): readonly Accusation[] {
-    return mergeAccusations(current, more, this.#isBelieved)
+    return mergeAccusations(current, more, this.#isCredible)
   }
 
   /** The accusations to attach to a decision, or undefined if too few are credible. */
@@ -223,7 +223,7 @@ export class Suspicions {
   #deadAtMs({ id, accusations }: MemberRecord, { sinceMs, refusedMs, heardMs }: Suspicion): number {
     const { table, options, awareness, id: own } = this.#local
     const credible = this.#credible(accusations)
-    const doubt = credible.every(({ by }) => by === own) ? awareness.score : 0
+    const localHealth = credible.every(({ by }) => by === own) ? awareness.score : 0
     const evidence = {
       credible,
       members: table.hereCount,
@@ -231,7 +231,7 @@ export class Suspicions {
       refusedMs,
       heardMs,
       degradedMs: this.#degraded.get(id),
-      doubt,
+      localHealth,
     }
     return deadAtMs(evidence, options)
   }
@@ -247,7 +247,7 @@ export class Suspicions {
     this.#rechecks.set(id, timers.at(nowMs + (isSpared ? recheckDegradedMs : recheckMs), this.#check, id))
   }
 
-  #tellObservers(id: NodeId): void {
+  #notifyObservers(id: NodeId): void {
     const { table, options, id: own } = this.#local
     const member = table.get(id)
     if (member?.state !== 'suspect') return
@@ -259,11 +259,11 @@ export class Suspicions {
   }
 
   #credible(accusations: readonly Accusation[]): readonly Accusation[] {
-    return credibleOf(accusations, this.#isBelieved)
+    return credibleOf(accusations, this.#isCredible)
   }
 
   // Accusations by suspect or dead members do not count (neo4j#5667).
-  readonly #isBelieved = (accuser: NodeId): boolean => {
+  readonly #isCredible = (accuser: NodeId): boolean => {
     const { id: own, table, nowMs } = this.#local
     return accuser === own || (table.get(accuser)?.state === 'alive' && !this.credibility.isIgnored(accuser, nowMs))
   }

@@ -91,7 +91,7 @@ function writeMessage(writer: ByteWriter, message: SwimMessage): void {
       writer.u16(message.buckets.length)
       for (const bucket of message.buckets) writer.u16(bucket)
       writer.u16(message.briefs.length)
-      for (const told of message.briefs) writeBrief(writer, briefOf(told), 0)
+      for (const brief of message.briefs) writeBrief(writer, briefOf(brief), 0)
       return
     case 'pull':
       writer.u16(message.ids.length)

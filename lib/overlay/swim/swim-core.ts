@@ -86,7 +86,7 @@ export class SwimCore {
   readonly #isNew: boolean
   /** Tombstones from the previous run, whose age the core does not know. */
   readonly #gone: readonly MemberRecord[]
-  readonly #heard = new Map<NodeId, number>()
+  readonly #lastContact = new Map<NodeId, number>()
   #isStarted = false
   #nextContact: Timer | undefined
   /** The timer for the next attempt to reach a dead member, and the dead count when it was set. */
@@ -164,7 +164,7 @@ export class SwimCore {
 
   /** When a packet of this member itself last arrived. */
   heardMs(id: NodeId): number | undefined {
-    return this.#heard.get(id)
+    return this.#lastContact.get(id)
   }
 
   /** The approximate time until an unresponsive member is suspected. Detection takes a few seconds more while the group forms. */
@@ -222,13 +222,13 @@ export class SwimCore {
       const { from, to, records, message } = packet
       if (to !== this.#local.id || from === this.#local.id || this.#ledger.removed.has(from)) return
       this.#wasHeard = true
-      this.#ledger.heard(from, packet.epoch)
+      this.#ledger.recordContact(from, packet.epoch)
       const origin = message.type === 'share' ? (records.length > spreadRecordsMax ? 'history' : 'answer') : 'news'
       let changes = 0
       const updatesBefore = this.#local.updateCount
       for (const record of records) if (this.#ledger.learn(record, origin, from)) changes++
       if (message.type === 'share') this.#sync.learned(changes)
-      this.#sync.heard(this.#local.updateCount - updatesBefore)
+      this.#sync.countUpdates(this.#local.updateCount - updatesBefore)
       if (this.#hear(packet)) this.#respond(packet, lane)
     })
   }
@@ -378,14 +378,14 @@ export class SwimCore {
   #hear({ from, epoch, incarnation, message }: Packet): boolean {
     const current = this.#local.table.get(from)
     // Keep no state for unknown senders, whose ids may be invented.
-    if (current !== undefined) this.#heard.set(from, Math.trunc(this.#local.nowMs))
+    if (current !== undefined) this.#lastContact.set(from, Math.trunc(this.#local.nowMs))
     if (current === undefined || epoch > current.epoch) {
       this.#sync.pullMissed(from, [from])
       return true
     }
     if (epoch < current.epoch) {
       // A process that was replaced and does not know it.
-      this.#ledger.tell(from, current)
+      this.#ledger.sendRecord(from, current)
       return false
     }
     if (incarnation > current.incarnation && (current.state === 'suspect' || current.state === 'dead')) {
@@ -402,8 +402,8 @@ export class SwimCore {
       }
       this.#ledger.learn(alive, 'news', from)
     } else if (!isHere(current) || current.state === 'suspect') {
-      if (message.type !== 'ping') this.#ledger.tell(from, current)
-      this.#ledger.suspicions.heard(from)
+      if (message.type !== 'ping') this.#ledger.sendRecord(from, current)
+      this.#ledger.suspicions.recordContact(from)
     }
     return true
   }
@@ -495,7 +495,7 @@ export class SwimCore {
 
   #housekeep(): void {
     this.#prober.prune(this.#local.nowMs)
-    for (const id of this.#heard.keys()) if (this.#local.table.get(id) === undefined) this.#heard.delete(id)
+    for (const id of this.#lastContact.keys()) if (this.#local.table.get(id) === undefined) this.#lastContact.delete(id)
     this.#ledger.prune(this.#local.nowMs)
     this.#sync.prune(this.#local.nowMs)
     // A lone member sends no pings that could carry the queued rumours.

@@ -32,7 +32,7 @@ export class ClientVerifier {
     this.#cancel = undefined
     for (const link of [...this.#waiting].slice(0, atOnceMax)) {
       this.#waiting.delete(link)
-      if (link.isUp && !link.isStillBelieved) link.close('its certificate counts no more')
+      if (link.isUp && !link.isStillTrusted) link.close('its certificate counts no more')
     }
     if (this.#waiting.size > 0) this.#cancel = this.#clock.after(pauseMs, () => this.#verifyBatch())
   }

@@ -241,13 +241,13 @@ class FaultyConnection implements Connection {
     return this.#mayHold && (this.fault === 'silent' || this.fault === 'deaf')
   }
 
-  #hear(sizeBytes: number, tell: () => void): void {
+  #hear(sizeBytes: number, deliver: () => void): void {
     if (!this.#isDeaf) {
-      tell()
+      deliver()
       return
     }
     this.#incomingBytes += sizeBytes
-    this.#incoming.push(tell)
+    this.#incoming.push(deliver)
     if (this.#incomingBytes > bufferedBytesMax) this.#reset()
   }
 
@@ -270,10 +270,10 @@ class FaultyConnection implements Connection {
       action()
     }
     while (!this.#isDeaf) {
-      const tell = this.#incoming.shift()
-      if (tell === undefined) break
+      const deliver = this.#incoming.shift()
+      if (deliver === undefined) break
       if (this.#incoming.length === 0) this.#incomingBytes = 0
-      if (!this.#isEnded) tell()
+      if (!this.#isEnded) deliver()
     }
   }
 

@@ -237,15 +237,15 @@ export class LinkPool implements AsyncDisposable {
       options: this.#options,
       dial: (to, signal) => this.#dialPeer(node, to, signal),
       isUp: () => this.#links.has(node),
-      missed: (to, error) => this.#tell({ type: 'missed', node, address: to, evidence: evidenceOf(error), error }),
+      missed: (to, error) => this.#emit({ type: 'missed', node, address: to, evidence: evidenceOf(error), error }),
     })
     this.#reconnectors.set(node, begun)
     begun.start()
   }
 
   /** Reports that a kept peer is not responding. Its link is replaced if it proves to be stuck. Idempotent. */
-  doubt(node: string): void {
-    if (this.#reconnectors.has(node)) this.#stuck.doubt(node)
+  suspect(node: string): void {
+    if (this.#reconnectors.has(node)) this.#stuck.suspect(node)
   }
 
   /** Releases one user's hold. After the last release, a link that we dialled closes once neither end uses it. */
@@ -435,7 +435,7 @@ export class LinkPool implements AsyncDisposable {
     }
     this.#shake(connection, 'acceptor').catch((error: SkeinError) => {
       this.#refused++
-      if (!this.#stopping) this.#tell({ type: 'refused', remote: connection.remote, error })
+      if (!this.#stopping) this.#emit({ type: 'refused', remote: connection.remote, error })
     })
   }
 
@@ -511,9 +511,9 @@ export class LinkPool implements AsyncDisposable {
     else {
       if (before !== undefined) {
         before.close('superseded')
-        this.#tell({ type: 'down', node, evidence: 'closed', reason: 'superseded' })
+        this.#emit({ type: 'down', node, evidence: 'closed', reason: 'superseded' })
       }
-      this.#tell({ type: 'up', node, identity: link.identity, dialledAt: link.dialledAt })
+      this.#emit({ type: 'up', node, identity: link.identity, dialledAt: link.dialledAt })
     }
     this.#reconnectors.get(node)?.linkUp()
     for (const waiter of this.#waiting.get(node) ?? []) waiter.resolve(link)
@@ -546,7 +546,7 @@ export class LinkPool implements AsyncDisposable {
     const { node } = link.identity
     if (this.#links.get(node) !== link) return
     this.#links.delete(node)
-    this.#tell({ type: 'down', node, evidence, reason })
+    this.#emit({ type: 'down', node, evidence, reason })
     this.#reconnectors.get(node)?.linkDown()
   }
 
@@ -598,7 +598,7 @@ export class LinkPool implements AsyncDisposable {
     this.#waiting.delete(node)
   }
 
-  #tell(event: LinkEvent): void {
+  #emit(event: LinkEvent): void {
     log('%o', event)
     try {
       for (const observer of [...this.#observers]) observer(event)

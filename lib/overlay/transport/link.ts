@@ -299,7 +299,7 @@ export class Link implements RpcLink {
   #outdatedRejection(): SkeinError | undefined {
     const { trust } = this.#deps.host.credentials.state
     if (this.identity.role !== 'operator' || trust === this.#verifiedBy) return undefined
-    if (!this.isStillBelieved) return outdatedClient()
+    if (!this.isStillTrusted) return outdatedClient()
     this.#verifiedBy = trust
     return undefined
   }
@@ -340,7 +340,7 @@ export class Link implements RpcLink {
     return this.#ackedProbe
   }
 
-  get isStillBelieved(): boolean {
+  get isStillTrusted(): boolean {
     const { connection, host, side } = this.#deps
     try {
       const { certificate } = connection

@@ -37,7 +37,7 @@ export interface RpcLink {
   /** The wire version both ends agreed on. */
   readonly version: number
   /** Whether the peer's certificate is still valid for its role. It may have expired, or its root may have been retired. */
-  readonly isStillBelieved: boolean
+  readonly isStillTrusted: boolean
   /** @throws {SkeinError} what the handler threw; ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED, ERR_SKEIN_LINK_LOST, ERR_SKEIN_BUSY, ERR_SKEIN_TOO_LARGE */
   call(method: string, params: unknown, options?: CallOptions): Promise<unknown>
   /** The call begins with the first `next()` and is cancelled by leaving the loop. @throws as `call`, while iterating */

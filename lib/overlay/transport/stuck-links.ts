@@ -25,33 +25,33 @@ const leastMs = 500
 export class StuckLinks {
   readonly #deps: StuckLinksDeps
   /** The abort controller of each node's replacement dials. */
-  readonly #doubts = new Map<string, AbortController>()
+  readonly #probes = new Map<string, AbortController>()
 
   constructor(deps: StuckLinksDeps) {
     this.#deps = deps
   }
 
   /** Probes the node's link and replaces it if no response comes. Idempotent. */
-  doubt(node: string): void {
+  suspect(node: string): void {
     const link = this.#deps.link(node)
-    if (link === undefined || this.#doubts.has(node)) return
+    if (link === undefined || this.#probes.has(node)) return
     const over = new AbortController()
-    this.#doubts.set(node, over)
+    this.#probes.set(node, over)
     // Wait for the probe's response, not just any traffic. Each direction retransmits separately, and the caller needs ours.
     void raceLasting(link.awaitProbe(), link.ended).then(() => over.abort())
     void this.#replace(node, link, over.signal).finally(() => {
-      if (this.#doubts.get(node) === over) this.#doubts.delete(node)
+      if (this.#probes.get(node) === over) this.#probes.delete(node)
     })
   }
 
   isDoubted(node: string): boolean {
-    return this.#doubts.has(node)
+    return this.#probes.has(node)
   }
 
   /** Stops replacing a link that is no longer needed. */
   forget(node: string): void {
-    this.#doubts.get(node)?.abort()
-    this.#doubts.delete(node)
+    this.#probes.get(node)?.abort()
+    this.#probes.delete(node)
   }
 
   /** Never rejects. */

@@ -20,24 +20,24 @@ const loopback = /^(127\.|::1$)/
  * Keeps the advertised address while the host has it. Routing picks a replacement, because an arbitrary interface may be a
  * container bridge. The original address wins when it returns, because its replacement may be firewalled.
  * @param original the address advertised at startup, or that of the last run once it has appeared
- * @param told the address advertised last
+ * @param advertised the address advertised last
  * @param bound where the peer listens: a wildcard and its port
  * @param others addresses of the peers that must reach this peer
  */
 export function findAddress(
   original: string,
-  told: string,
+  advertised: string,
   bound: string,
   interfaces: readonly InterfaceAddress[],
   others: readonly string[],
 ): AddressChoice {
   const outside = interfaces.filter(({ internal, address }) => !internal && !linkLocal.test(address))
-  const here = [original, told].find((each) => outside.some(({ address }) => address === parseAddress(each).host))
+  const here = [original, advertised].find((each) => outside.some(({ address }) => address === parseAddress(each).host))
   if (here !== undefined) return { state: 'found', address: here }
   const to = hostsOf(others)
   if (to.length > 0 && outside.length > 0) return { state: 'asks-routes', to }
   if (outside.every(({ isEngineBridge }) => isEngineBridge))
-    return loopback.test(parseAddress(told).host) ? { state: 'found', address: told } : { state: 'nowhere' }
+    return loopback.test(parseAddress(advertised).host) ? { state: 'found', address: advertised } : { state: 'nowhere' }
   return { state: 'found', address: addressToAdvertise(bound, undefined, outside) }
 }
 
@@ -119,7 +119,7 @@ export function localAddress(bound: string): string {
 }
 
 /** The interfaces that accept connections for `bound`. A socket bound to 0.0.0.0 receives no IPv6. */
-export function heardAt(bound: string, interfaces: readonly InterfaceAddress[]): readonly InterfaceAddress[] {
+export function listeningInterfaces(bound: string, interfaces: readonly InterfaceAddress[]): readonly InterfaceAddress[] {
   return parseAddress(bound).host === '0.0.0.0' ? interfaces.filter(({ family }) => family === 'IPv4') : interfaces
 }
 
@@ -140,18 +140,18 @@ const restMs = 30_000
 /** Debounces address changes: a new address must be seen twice in a row, and `restMs` must have passed. */
 export class AddressCore {
   /** The address advertised last. */
-  #told: string
+  #advertised: string
   /** The address seen at the previous check; '' if there was none. */
   #seen: string | undefined
   #isLost = false
   #movedMs = Number.NEGATIVE_INFINITY
 
-  constructor(told: string) {
-    this.#told = told
+  constructor(advertised: string) {
+    this.#advertised = advertised
   }
 
-  get told(): string {
-    return this.#told
+  get advertised(): string {
+    return this.#advertised
   }
 
   /** @param address undefined if the host has no usable address */
@@ -159,15 +159,15 @@ export class AddressCore {
     const next = address ?? ''
     const isSeenAgain = this.#seen === next
     this.#seen = next
-    if (next === this.#told) this.#isLost = false
-    if (next === this.#told || !isSeenAgain) return undefined
+    if (next === this.#advertised) this.#isLost = false
+    if (next === this.#advertised || !isSeenAgain) return undefined
     if (next === '') {
       if (this.#isLost) return undefined
       this.#isLost = true
       return { type: 'lost' }
     }
     if (nowMs - this.#movedMs < restMs) return undefined
-    this.#told = next
+    this.#advertised = next
     this.#movedMs = nowMs
     this.#isLost = false
     return { type: 'moved', address: next }

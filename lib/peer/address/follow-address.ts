@@ -12,8 +12,8 @@ import {
   chooseByRoute,
   findAddress,
   hasAddress,
-  heardAt,
   hostsOf,
+  listeningInterfaces,
   routedInstead,
 } from './choose-address.js'
 
@@ -24,7 +24,7 @@ export interface AddressDeps {
   /** The `advertise` option. If it is set, the operator is responsible for keeping it correct. */
   readonly advertise: string | undefined
   /** The address advertised at startup. */
-  readonly told: string
+  readonly advertised: string
   /** The address of the previous run, if the host did not have it at startup. A VPN may come up after the peer. */
   readonly awaited?: string | undefined
   readonly clock: Clock
@@ -46,14 +46,14 @@ const routesMax = 8
 
 /** Polls until `signal` aborts. Does nothing if the peer's address is fixed. */
 export function followAddress(deps: AddressDeps): void {
-  const { bound, advertise, told, clock, logger, signal } = deps
+  const { bound, advertise, advertised, clock, logger, signal } = deps
   if (bound === '' || advertise !== undefined || !isAnywhere(bound) || signal.aborted) return
-  const core = new AddressCore(told)
+  const core = new AddressCore(advertised)
   let isChecking = false
   const check = async (): Promise<void> => {
-    const address = await findNow(deps, core.told)
+    const address = await findNow(deps, core.advertised)
     if (signal.aborted) return
-    const before = core.told
+    const before = core.advertised
     const decision = core.check(clock.now(), address)
     if (decision?.type === 'lost')
       logger.warn({ address: before }, 'this machine has lost the address that others know, and has no other yet')
@@ -74,14 +74,14 @@ export function followAddress(deps: AddressDeps): void {
 }
 
 async function findNow(
-  { node, bound, told: first, awaited, interfaces, managers, sourceTo }: AddressDeps,
-  told: string,
+  { node, bound, advertised: first, awaited, interfaces, managers, sourceTo }: AddressDeps,
+  advertised: string,
 ): Promise<string | undefined> {
-  const addresses = heardAt(bound, interfaces())
+  const addresses = listeningInterfaces(bound, interfaces())
   const others = managers().flatMap((each) => (each.node === node ? [] : [each.address]))
   const isBack = awaited !== undefined && hasAddress(addresses, awaited)
   const original = isBack ? formatHostPort({ host: parseAddress(awaited).host, port: parseAddress(bound).port }) : first
-  const choice = findAddress(original, told, bound, addresses, others)
+  const choice = findAddress(original, advertised, bound, addresses, others)
   const sourcesTo = (hosts: readonly string[]) => Promise.all(hosts.slice(0, routesMax).map(sourceTo))
   if (choice.state === 'nowhere') return undefined
   if (choice.state === 'asks-routes') {

@@ -13,7 +13,7 @@ import {
   parseListen,
 } from '../../overlay/transport/index.js'
 import { trustCall } from '../keys/trust-follower.js'
-import { anywhere, chooseByRoute, heardAt, hostsOf } from './choose-address.js'
+import { anywhere, chooseByRoute, hostsOf, listeningInterfaces } from './choose-address.js'
 
 export interface ListenOptions {
   /** The `listen` option; undefined if it was not given. */
@@ -66,7 +66,7 @@ export async function advertisedAddress(
   { interfaces: all, sourceTo, others, last = '' }: NetworkLocation,
 ): Promise<string> {
   if (bound === '') return ''
-  const interfaces = heardAt(bound, all)
+  const interfaces = listeningInterfaces(bound, all)
   const first = addressToAdvertise(bound, advertise, interfaces)
   if (advertise !== undefined || !isAnywhere(bound)) return first
   const sources = await Promise.all(hostsOf(others).map(sourceTo))

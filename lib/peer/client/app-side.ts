@@ -20,7 +20,7 @@ export interface Holders {
   /** The app's functions that a stop waits for. Absent if they run in another thread. */
   readonly handlers?: readonly HandlerGroup[]
   finishWork(withinMs: number, runsMs?: number): void
-  stop(deserted?: AbortSignal): Promise<void>
+  stop(quorumGone?: AbortSignal): Promise<void>
 }
 
 /** How long a stop waits for calls. Without a quorum, they would hold it up until their deadlines. */
@@ -86,9 +86,9 @@ export class AppSide implements Holders {
     return { ...this.api, stop, [Symbol.asyncDispose]: stop }
   }
 
-  async stop(deserted?: AbortSignal): Promise<void> {
+  async stop(quorumGone?: AbortSignal): Promise<void> {
     const together = [this.#coordinator, ...this.#namespaces.coordinators()]
-    await Promise.all([this.#coordinator.stop(deserted, together), this.#namespaces.stop(deserted, together)])
+    await Promise.all([this.#coordinator.stop(quorumGone, together), this.#namespaces.stop(quorumGone, together)])
   }
 
   get #isIdle(): boolean {

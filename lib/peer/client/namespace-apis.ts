@@ -88,9 +88,9 @@ export class NamespaceApis {
   }
 
   /** As `Coordinator.stop`. */
-  async stop(deserted?: AbortSignal, together?: readonly Coordinator[]): Promise<void> {
+  async stop(quorumGone?: AbortSignal, together?: readonly Coordinator[]): Promise<void> {
     this.#isStopped = true
-    await Promise.all(this.coordinators().map((coordinator) => coordinator.stop(deserted, together)))
+    await Promise.all(this.coordinators().map((coordinator) => coordinator.stop(quorumGone, together)))
   }
 
   #make(name: string): Cluster & Replication {

@@ -50,7 +50,7 @@ export class OwnIdentity {
   }
 
   /** Saves the managers' addresses, so that a worker finds them after the whole cluster was down. */
-  heardManagers(managers: readonly ManagerAddress[]): void {
+  saveManagers(managers: readonly ManagerAddress[]): void {
     if (managers.length === 0 || JSON.stringify(managers) === JSON.stringify(this.now.managers)) return
     this.#keepSoon({ ...this.now, managers: managers.map(({ node, address }) => ({ node, address })) })
   }

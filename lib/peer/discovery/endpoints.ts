@@ -98,7 +98,7 @@ export class PeerEndpoints implements Endpoints {
 
   async *watchAmong(filter: Filter, signal: AbortSignal | undefined): AsyncGenerator<readonly EndpointChange[], void> {
     const over = signal === undefined ? this.#stopping.signal : anySignal([signal, this.#stopping.signal])
-    const told = new Map<string, Endpoint>()
+    const reported = new Map<string, Endpoint>()
     // While a task fails its probes, its eligibility depends on the other tasks, so all endpoints are compared.
     let failingCount = 0
     let woken = deferred()
@@ -117,7 +117,7 @@ export class PeerEndpoints implements Endpoints {
     // Only the catalog says when a canary without a share is withheld, and when it is promoted.
     const uncatalog = this.catalog?.observe(({ tasks }) => {
       const isOutdated = ({ node, id, isWithheld = false }: CatalogTask): boolean => {
-        const was = told.get(endpointKey(node, id))
+        const was = reported.get(endpointKey(node, id))
         return was?.state === 'ready' && !was.failing && was.eligible === isWithheld
       }
       if (!tasks.some(isOutdated)) return
@@ -128,7 +128,7 @@ export class PeerEndpoints implements Endpoints {
     try {
       while (!over.aborted) {
         woken = deferred()
-        const changes = this.#changesOf(failingCount > 0 ? 'all' : changed, told, filter)
+        const changes = this.#changesOf(failingCount > 0 ? 'all' : changed, reported, filter)
         for (const { prev, next } of changes) failingCount += (next?.failing ? 1 : 0) - (prev?.failing ? 1 : 0)
         changed = new Map()
         if (changes.length > 0) yield changes
@@ -142,15 +142,15 @@ export class PeerEndpoints implements Endpoints {
     }
   }
 
-  #changesOf(changed: ReadonlyMap<string, RowRef> | 'all', told: Map<string, Endpoint>, filter: Filter): EndpointChange[] {
-    if (changed === 'all') return differences(told, this.listAmong(filter), told)
+  #changesOf(changed: ReadonlyMap<string, RowRef> | 'all', reported: Map<string, Endpoint>, filter: Filter): EndpointChange[] {
+    if (changed === 'all') return differences(reported, this.listAmong(filter), reported)
     const rows = [...changed.values()].flatMap((row) => [...this.#networks.rowsOf(row, filter.withPorts)])
-    if (rows.some(({ value }) => value.isFailing)) return this.#changesOf('all', told, filter)
-    const toldOfThem = new Map<string, Endpoint>()
+    if (rows.some(({ value }) => value.isFailing)) return this.#changesOf('all', reported, filter)
+    const reportedSubset = new Map<string, Endpoint>()
     for (const key of changed.keys()) {
-      const prev = told.get(key)
-      if (prev !== undefined) toldOfThem.set(key, prev)
+      const prev = reported.get(key)
+      if (prev !== undefined) reportedSubset.set(key, prev)
     }
-    return differences(told, this.#endpointsOf(rows, filter), toldOfThem)
+    return differences(reported, this.#endpointsOf(rows, filter), reportedSubset)
   }
 }

@@ -135,7 +135,7 @@ export class NetworkGossip implements EndpointSink {
       this.#holdAll()
       for (const { id, state } of store.view().nodes()) if (state === 'down' || this.#ownerStates.has(id)) this.#evaluate(id)
       this.meetSoon()
-      this.#tell()
+      this.#notify()
     }
     const unlisten = store.onChange((changes) => {
       // An empty list means that a snapshot replaced all tables.
@@ -145,10 +145,10 @@ export class NetworkGossip implements EndpointSink {
       if (hasMoved) this.meetSoon()
       for (const change of changes) {
         if (change.kind === 'node') this.#evaluate(change.type === 'set' ? change.object.id : change.was.id)
-        if (change.kind === 'task') this.#tellOf(change.type === 'set' ? change.object : change.was)
+        if (change.kind === 'task') this.#notifyOfTask(change.type === 'set' ? change.object : change.was)
       }
       // Other writes, such as key-value updates, cannot affect `isUsable`. Specs are immutable.
-      if (changes.some(({ kind }) => kind === 'node' || kind === 'cluster')) this.#tell()
+      if (changes.some(({ kind }) => kind === 'node' || kind === 'cluster')) this.#notify()
     })
     reset()
     return () => {
@@ -157,7 +157,7 @@ export class NetworkGossip implements EndpointSink {
       this.#authority = undefined
       // Only the store marked nodes as down, so evaluate them again without it.
       for (const owner of [...this.#ownerStates.keys()]) this.#evaluate(owner)
-      this.#tell()
+      this.#notify()
     }
   }
 
@@ -166,11 +166,11 @@ export class NetworkGossip implements EndpointSink {
     this.#undo.push(
       members.observe((node) => {
         this.#evaluate(node)
-        this.#tell()
+        this.#notify()
       }),
     )
     for (const { id } of members.members()) this.#evaluate(id)
-    this.#tell()
+    this.#notify()
   }
 
   /** Takes the complete list of nodes that were removed from the cluster. */
@@ -361,10 +361,10 @@ export class NetworkGossip implements EndpointSink {
       return known
     }
     gossip.join(scope, { part })
-    const table = new EndpointTable(gossip, scope, this.#o.clock, (row) => this.#tell(row))
+    const table = new EndpointTable(gossip, scope, this.#o.clock, (row) => this.#notify(row))
     const joined: Joined = { ref: { id: network.id, name: network.name }, table, cancelLeave: undefined }
     this.#joined.set(network.id, joined)
-    for (const [owner, standing] of this.#ownerStates) gossip.setOwnerState(owner, standing, scope)
+    for (const [owner, ownerState] of this.#ownerStates) gossip.setOwnerState(owner, ownerState, scope)
     this.#meet(joined.ref)
     return joined
   }
@@ -376,7 +376,7 @@ export class NetworkGossip implements EndpointSink {
     joined.table.stop()
     this.#joined.delete(id)
     this.#o.gossip.leave(scopeOf(joined.ref))
-    this.#tell()
+    this.#notify()
   }
 
   #meet(network: NetworkRef): void {
@@ -405,12 +405,12 @@ export class NetworkGossip implements EndpointSink {
 
   #evaluate(owner: string): void {
     if (owner === this.#o.node) return
-    const standing = this.#stateOf(owner)
+    const ownerState = this.#stateOf(owner)
     // 'alive' is never stored, so it is always passed on: a scope may still be refusing the rows of a forgotten owner.
-    if (this.#ownerStates.get(owner) === standing) return
-    if (standing === 'alive') this.#ownerStates.delete(owner)
-    else this.#ownerStates.set(owner, standing)
-    for (const { ref } of this.#joined.values()) this.#o.gossip.setOwnerState(owner, standing, scopeOf(ref))
+    if (this.#ownerStates.get(owner) === ownerState) return
+    if (ownerState === 'alive') this.#ownerStates.delete(owner)
+    else this.#ownerStates.set(owner, ownerState)
+    for (const { ref } of this.#joined.values()) this.#o.gossip.setOwnerState(owner, ownerState, scopeOf(ref))
   }
 
   #stateOf(owner: string): OwnerState {
@@ -420,11 +420,11 @@ export class NetworkGossip implements EndpointSink {
     return this.#authority?.store.view().node(owner)?.state === 'down' ? 'failed' : 'alive'
   }
 
-  #tellOf(task: Task): void {
-    if (task.node !== undefined && this.#observers.size > 0) this.#tell({ owner: task.node, task: taskId(task) })
+  #notifyOfTask(task: Task): void {
+    if (task.node !== undefined && this.#observers.size > 0) this.#notify({ owner: task.node, task: taskId(task) })
   }
 
-  #tell(row?: RowRef): void {
+  #notify(row?: RowRef): void {
     for (const observer of this.#observers) observer(row)
   }
 }

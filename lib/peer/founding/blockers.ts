@@ -5,9 +5,9 @@ import type { Attendee } from './paxos.js'
 /** How long a peer with a different `expect` is remembered after its last message. */
 const rememberMs = 5_000
 /** How long a disagreement must last before this peer gives up. Other peers may still be starting. */
-const patienceMs = 5_000
+const waitMaxMs = 5_000
 /** Maximum number of addresses in one log line. */
-const toldMax = 8
+const reportedMax = 8
 const addressHint =
   'Set advertise to an address or name that the other peers can reach. Containers on several hosts can use a routed network instead (skein deploy --routed)'
 
@@ -59,7 +59,7 @@ export class FoundingBlockers {
   }
 
   /**
-   * Returns an error once at least half of the participants have had a different `expect` for `patienceMs`. If the majority
+   * Returns an error once at least half of the participants have had a different `expect` for `waitMaxMs`. If the majority
    * agrees with this peer, the others give up instead.
    */
   hopeless(present: readonly Attendee[], nowMs: number): SkeinError<'ERR_SKEIN_INVALID_OPTION'> | undefined {
@@ -69,7 +69,7 @@ export class FoundingBlockers {
       return undefined
     }
     this.#outnumberedSinceMs ??= nowMs
-    if (nowMs - this.#outnumberedSinceMs < patienceMs) return undefined
+    if (nowMs - this.#outnumberedSinceMs < waitMaxMs) return undefined
     const [other] = [...this.#otherNumbers].map(([address, { expect }]) => `${address} of ${expect ?? 'another number'}`)
     const message = `expect: this peer bootstraps a cluster of ${this.#expect}, ${other}; give all initial managers the same number`
     return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'expect', got: this.#expect })
@@ -85,7 +85,7 @@ export class FoundingBlockers {
       if (this.#unresponsive.has(address)) return `${name} advertises ${address}, which this peer cannot reach`
       return (this.#responders.get(address) ?? id) === id ? [] : `${name} advertises ${address}, where another peer responds`
     })
-    return wrong.length === 0 ? undefined : `${wrong.slice(0, toldMax).join('; ')}. ${addressHint}`
+    return wrong.length === 0 ? undefined : `${wrong.slice(0, reportedMax).join('; ')}. ${addressHint}`
   }
 
   /** One line that lists the present participants, the known addresses of missing ones, and wrong addresses. */
@@ -101,8 +101,8 @@ export class FoundingBlockers {
     const silent = [...this.#unresponsive].filter(([address]) => !addresses.has(address))
     const missing = [...this.#unresolved, ...silent.map(([, reason]) => reason)]
     if (missing.length === 0) return present.length < this.#expect ? `${here}; the others have not responded` : here
-    const more = missing.length > toldMax ? [`and ${missing.length - toldMax} more`] : []
-    const line = `${here}; missing: ${[...missing.slice(0, toldMax), ...more].join('; ')}`
+    const more = missing.length > reportedMax ? [`and ${missing.length - reportedMax} more`] : []
+    const line = `${here}; missing: ${[...missing.slice(0, reportedMax), ...more].join('; ')}`
     if (this.#unnamed === undefined || present.length > 1) return line
     return `${line}. This peer is at ${this.#unnamed}; if it should be at one of those addresses, set listen`
   }

@@ -275,7 +275,7 @@ export class Bootstrap {
           // A worker proves that the cluster exists. Do not send it the token's secret, which is for managers only.
           this.#blockers.onResponse(address)
           this.#saw(address, 'member')
-          this.#carryOut(this.#core.heard({ id: node, name: '', address }, { type: 'founded' }, clock.now()))
+          this.#carryOut(this.#core.onResponse({ id: node, name: '', address }, { type: 'founded' }, clock.now()))
           return
         }
         const request: MeetRequest = { secret: token.secret, expect, from: self, known: this.#known(), question }
@@ -284,7 +284,8 @@ export class Bootstrap {
         if (from !== undefined) this.#meet(from, known)
         const { id, name } = from ?? { id: '', name: '' }
         // The address may be an alias of our own.
-        if (id !== self.id) this.#carryOut(this.#core.heard({ id, name, address: from?.address ?? address }, answer, clock.now()))
+        if (id !== self.id)
+          this.#carryOut(this.#core.onResponse({ id, name, address: from?.address ?? address }, answer, clock.now()))
         this.#saw(address, answer.type === 'founded' || answer.type === 'decided' ? 'member' : 'founder')
       } finally {
         link.close('answered')
@@ -328,7 +329,7 @@ export class Bootstrap {
   async #callSelf(self: Attendee, question: Question<Uint8Array>): Promise<void> {
     const { answer, memory } = this.#core.handleRequest(question, this.#mayBootstrap)
     await this.#save(memory)
-    this.#carryOut(this.#core.heard(self, answer, this.#deps.clock.now()))
+    this.#carryOut(this.#core.onResponse(self, answer, this.#deps.clock.now()))
   }
 
   /** Builds the initial state to propose. Undefined if two members share a name. */

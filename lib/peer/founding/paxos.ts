@@ -164,7 +164,7 @@ export class FoundingCore<V> {
   }
 
   /** Handles a response. `from` is the identity that the sender claims. */
-  heard(from: Attendee, response: PaxosResponse<V>, nowMs: number): Effects<V> {
+  onResponse(from: Attendee, response: PaxosResponse<V>, nowMs: number): Effects<V> {
     if (from.id !== this.self.id) this.#seenMs.set(from.id, { who: from, atMs: nowMs })
     if (this.outcome !== undefined) return { outcome: this.outcome }
     switch (response.type) {

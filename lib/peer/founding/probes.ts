@@ -1,7 +1,7 @@
 /** Decides when no address of the join string can still turn out to be an existing cluster. Pure: time is a parameter. */
 
 /** By the result of a probe, how long the address delays a bootstrap. */
-const patienceMs = {
+const waitMaxMs = {
   /** Another process that waits to bootstrap. */
   founder: 0,
   closed: 0,
@@ -14,8 +14,8 @@ const patienceMs = {
   member: Number.POSITIVE_INFINITY,
 }
 
-export const unreachableMs = patienceMs.unreachable
-export type ProbeResult = keyof typeof patienceMs
+export const unreachableMs = waitMaxMs.unreachable
+export type ProbeResult = keyof typeof waitMaxMs
 
 export class Probes {
   #addresses: Map<string, { readonly result: ProbeResult; readonly sinceMs: number }> | undefined
@@ -45,7 +45,7 @@ export class Probes {
   /** The addresses that still delay a bootstrap. */
   awaited(nowMs: number): readonly string[] {
     return [...(this.#addresses ?? [])].flatMap(([address, { result, sinceMs }]) =>
-      nowMs - sinceMs < patienceMs[result] ? [address] : [],
+      nowMs - sinceMs < waitMaxMs[result] ? [address] : [],
     )
   }
 

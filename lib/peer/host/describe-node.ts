@@ -8,11 +8,11 @@ import { declarationsOf } from '../../runtime/drivers/declaration.js'
 import type { DriverDescription, RuntimeDriver } from '../../runtime/drivers/driver.js'
 import { thisHost } from './system-info.js'
 
-/** Describes this process and its host for the node record. @param probeTroubles By driver. */
+/** Describes this process and its host for the node record. @param probeErrors By driver. */
 export async function describeNode(
   drivers: readonly RuntimeDriver[],
   generic: GenericIds | undefined,
-  probeTroubles: ReadonlyMap<string, string>,
+  probeErrors: ReadonlyMap<string, string>,
   caller: DriverCaller,
 ): Promise<NodeDescription> {
   const { hostname, os, arch, pid, ...own } = thisHost()
@@ -23,7 +23,7 @@ export async function describeNode(
   const resources = { cpuNanos: Math.round(cpus * 1e9), memoryBytes }
   const statuses = drivers.flatMap((driver) => {
     const status = driver.attach && tryCallback(`driver ${driver.name}: status`, () => driver.status?.())
-    const warning = [probeTroubles.get(driver.name), status?.warning].filter(Boolean).join('; ')
+    const warning = [probeErrors.get(driver.name), status?.warning].filter(Boolean).join('; ')
     return status || warning ? [[driver.name, bounded({ ...status, warning })] as const] : []
   })
   const driverAbilities = declarationsOf(drivers)

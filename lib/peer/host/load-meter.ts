@@ -21,7 +21,7 @@ export interface LoadMeterDeps {
   unreserved(): Pick<LoadRow, 'unreservedCpuNanos' | 'unreservedMemoryBytes' | 'tasks'>
   /** Called for every sample. A change in health is published with the next report. */
   health(lag?: Lag): OwnHealth
-  tell(load: LoadRow): void
+  publish(load: LoadRow): void
 }
 
 const sampleMs = 2_000
@@ -40,8 +40,8 @@ export class LoadMeter {
   #was: CpuTimes = { busy: 0, total: 0 }
   #cpu = 0
   #lagMs = 0
-  #told: LoadRow | undefined
-  #toldMs = 0
+  #published: LoadRow | undefined
+  #publishedMs = 0
   #dueMs = 0
 
   constructor(deps: LoadMeterDeps) {
@@ -63,7 +63,7 @@ export class LoadMeter {
   }
 
   #sample(): void {
-    const { clock, cpuTimes, memoryFreeBytes, unreserved, health, tell } = this.#deps
+    const { clock, cpuTimes, memoryFreeBytes, unreserved, health, publish } = this.#deps
     const nowMs = clock.now()
     const times = cpuTimes()
     const totalPassed = times.total - this.#was.total
@@ -74,7 +74,7 @@ export class LoadMeter {
     this.#lagMs += newest * (lateMs - this.#lagMs)
     this.#dueMs = nowMs + sampleMs
     const load: LoadRow = {
-      count: (this.#told?.count ?? 0) + 1,
+      count: (this.#published?.count ?? 0) + 1,
       cpu: Math.round(this.#cpu * 1000) / 1000,
       lagMs: Math.round(this.#lagMs),
       sustainedLagMs: lag.sustainedMs,
@@ -83,20 +83,24 @@ export class LoadMeter {
       ...health(lag),
       wallMs: Math.round(clock.wallMs()),
     }
-    if (this.#told !== undefined && !isReportDue(this.#told, load, nowMs - this.#toldMs)) return
-    this.#told = load
-    this.#toldMs = nowMs
-    tell(load)
+    if (this.#published !== undefined && !isReportDue(this.#published, load, nowMs - this.#publishedMs)) return
+    this.#published = load
+    this.#publishedMs = nowMs
+    publish(load)
   }
 }
 
-function isReportDue(told: LoadRow, now: LoadRow, sinceMs: number): boolean {
-  if (sinceMs >= loadPeriodMs || isOtherwiseReserved(told, now) || !isDeepStrictEqual(told.closedPorts, now.closedPorts))
+function isReportDue(published: LoadRow, now: LoadRow, sinceMs: number): boolean {
+  if (
+    sinceMs >= loadPeriodMs ||
+    isOtherwiseReserved(published, now) ||
+    !isDeepStrictEqual(published.closedPorts, now.closedPorts)
+  )
     return true
-  if (told.isReplaced !== now.isReplaced || told.certificateEndsMs !== now.certificateEndsMs) return true
-  if (told.untrustedProxies?.length !== now.untrustedProxies?.length) return true
-  if (isStalled(told) !== isStalled(now)) return true
-  return sinceMs >= pauseMs && differs(told, now)
+  if (published.isReplaced !== now.isReplaced || published.certificateEndsMs !== now.certificateEndsMs) return true
+  if (published.untrustedProxies?.length !== now.untrustedProxies?.length) return true
+  if (isStalled(published) !== isStalled(now)) return true
+  return sinceMs >= pauseMs && differs(published, now)
 }
 
 function isOtherwiseReserved(a: LoadRow, b: LoadRow): boolean {

@@ -26,7 +26,7 @@ export interface ManagerRediscoveryDeps {
   /** The last known managers. */
   managers(): readonly ManagerAddress[]
   /** Replaces a worker's list of managers. */
-  heard(managers: readonly ManagerAddress[]): void
+  onManagers(managers: readonly ManagerAddress[]): void
   /** Called when the cluster refuses this node permanently. */
   onRejected(error: SkeinError): void
 }
@@ -66,7 +66,7 @@ export class ManagerRediscovery {
 
   /** Never rejects. An address that does not respond is dialled again in the next round. */
   async #check(): Promise<void> {
-    const { node: self, seeds, pool, manager, managers, heard, onRejected } = this.#deps
+    const { node: self, seeds, pool, manager, managers, onManagers, onRejected } = this.#deps
     if (!this.#isLost()) return
     // A lost worker is linked only to demoted managers. A lost manager may be linked to a follower of a leader that has moved.
     const linked = managers().flatMap(({ node }) => {
@@ -85,7 +85,7 @@ export class ManagerRediscovery {
         this.#met.set(address, identity.node)
         // A manager needs only the link: once a leader is elected, it records the new addresses.
         if (identity.role !== 'manager' || manager() !== undefined) continue
-        heard([...managers().filter(({ node }) => node !== identity.node), { node: identity.node, address }])
+        onManagers([...managers().filter(({ node }) => node !== identity.node), { node: identity.node, address }])
       } catch (error) {
         // Other errors mean that no peer of this cluster is there. Try the next address.
         if (isRejectionOf(self, error)) onRejected(error)

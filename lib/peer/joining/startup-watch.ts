@@ -25,8 +25,8 @@ export interface StartupWatchDeps {
 const firstLogMs = 5_000
 const nextLogMs = 30_000
 /** How long a manager may take to learn of a node's key, during founding or while catching up. */
-const heardByMs = 30_000
-const unheardYet = 'the managers have not heard of this node’s key yet'
+const keyKnownWithinMs = 30_000
+const keyUnknownMessage = 'the managers have not heard of this node’s key yet'
 /**
  * A worker younger than this stops if it is refused as a duplicate. A copy of a worker's directory may be admitted by a manager
  * with no link to the original. Within seconds it dials the leader, which has such a link.
@@ -43,8 +43,8 @@ export class StartupWatch {
   /** The number of `waitFor` calls in progress. */
   #waits = 0
   /** The latest error, for the log. */
-  #lastTrouble: string | undefined
-  #unheardSinceMs: number | undefined
+  #lastError: string | undefined
+  #keyUnknownSinceMs: number | undefined
 
   constructor(deps: StartupWatchDeps) {
     this.#deps = deps
@@ -67,7 +67,7 @@ export class StartupWatch {
     pool.observe((event) => {
       if (event.type === 'up') this.#estranged.delete(event.node)
       if (event.type !== 'missed') return
-      this.trouble(event.error)
+      this.recordError(event.error)
       const { error } = event
       const isRemoved = isRejectionOf(node, error)
       const isDouble = isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS') && error.detail.name === node
@@ -110,13 +110,13 @@ export class StartupWatch {
   }
 
   /** Records an error that may explain the current wait. */
-  trouble(error: unknown): void {
-    const isUnheard = isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'retired-root'
+  recordError(error: unknown): void {
+    const isKeyUnknown = isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'retired-root'
     const nowMs = this.#deps.clock.now()
-    this.#unheardSinceMs = isUnheard ? (this.#unheardSinceMs ?? nowMs) : undefined
+    this.#keyUnknownSinceMs = isKeyUnknown ? (this.#keyUnknownSinceMs ?? nowMs) : undefined
     // This error advises emptying the directory, which is wrong while the managers may still learn of the key.
-    const mayPass = this.#unheardSinceMs !== undefined && nowMs - this.#unheardSinceMs < heardByMs
-    this.#lastTrouble = mayPass ? unheardYet : messageOf(error)
+    const mayPass = this.#keyUnknownSinceMs !== undefined && nowMs - this.#keyUnknownSinceMs < keyKnownWithinMs
+    this.#lastError = mayPass ? keyUnknownMessage : messageOf(error)
   }
 
   /**
@@ -149,7 +149,7 @@ export class StartupWatch {
     let cancel = (): void => undefined
     const logProgress = (): void => {
       const waitedSeconds = Math.round((clock.now() - beganMs) / 1_000)
-      const why = progress?.() ?? this.#lastTrouble
+      const why = progress?.() ?? this.#lastError
       // At the first `waitedSeconds`, `skein up` tells systemd that the peer has started.
       logger.warn(
         { waitedSeconds, ...(why !== undefined && { why }) },

@@ -7,7 +7,7 @@ import type { Transport } from '../../overlay/transport/index.js'
 import { Credentials, foundingRoot, type JoinToken, trustOfToken } from '../../protocol/security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
 
-export interface Doubt {
+export interface VerifyClusterOptions {
   /** Used in error messages. */
   readonly dir: string | undefined
   /** The cluster id stored in the directory. */
@@ -29,7 +29,16 @@ const dialMs = 2_000
  * cluster. Dials the string's addresses, and believes only peers certified by the string's root.
  * @throws {SkeinError} ERR_SKEIN_OTHER_CLUSTER if such a peer belongs to another cluster
  */
-export async function checkSameCluster({ dir, cluster, token, seeds, transport, clock, random, signal }: Doubt): Promise<void> {
+export async function checkSameCluster({
+  dir,
+  cluster,
+  token,
+  seeds,
+  transport,
+  clock,
+  random,
+  signal,
+}: VerifyClusterOptions): Promise<void> {
   const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, () => clock.wallMs())
   const pool = clientPool(credentials, { clock, random, transport })
   const clusterAt = async (address: string): Promise<string | undefined> => {
@@ -51,7 +60,7 @@ export async function checkSameCluster({ dir, cluster, token, seeds, transport, 
   throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', message, { ours: cluster, theirs, reason: 'directory' })
 }
 
-interface Restart extends Pick<Doubt, 'dir' | 'token'> {
+interface Restart extends Pick<VerifyClusterOptions, 'dir' | 'token'> {
   readonly stored: Pick<StoredIdentity, 'cluster' | 'standalone'>
   readonly expect: number | undefined
 }

@@ -84,7 +84,7 @@ export class KeyWork {
       renew: (keys) => this.#renew(keys),
       adopt: (keys, response) => deps.renewed(keys, response),
     })
-    this.#trust = new TrustFollower({ pool, clock, logger, learn: (news) => this.learn(news) })
+    this.#trust = new TrustFollower({ pool, clock, logger, learn: (update) => this.learn(update) })
     const newestRoot = (): Uint8Array | undefined => own.credentials.newestRoot
     const { isSealed } = own
     if (dir !== undefined)
@@ -139,16 +139,16 @@ export class KeyWork {
   }
 
   /** Applies a trust update from the local tables or from a manager. */
-  learn(news: TrustUpdate): void {
+  learn(update: TrustUpdate): void {
     if (this.#isStopped) return
     const { own, pool, logger } = this.#deps
     const before = own.removed
-    if (!own.learn(news)) return
-    for (const node of news.removed) if (!before.has(node)) pool.forget(node)
+    if (!own.learn(update)) return
+    for (const node of update.removed) if (!before.has(node)) pool.forget(node)
     pool.dismiss(own.removed, 'removed')
     this.#verifyClientsSoon()
-    this.#deps.removed(news.removed)
-    this.#hearOfRoles(news)
+    this.#deps.removed(update.removed)
+    this.#hearOfRoles(update)
     this.#control?.check()
     own.save().catch((error: unknown) => logger.warn({ error: messageOf(error) }, 'the keys could not be saved'))
   }

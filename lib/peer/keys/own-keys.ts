@@ -70,11 +70,11 @@ export class OwnKeys {
    */
   async certified(
     keys: KeyPair,
-    { certificate, trust: told, dataKey, version }: JoinResponse | RenewResponse,
+    { certificate, trust: trustUpdate, dataKey, version }: JoinResponse | RenewResponse,
     onPresented: () => void = () => undefined,
   ): Promise<void> {
     // The response may be older than a trust update received meanwhile. It must not bring back a retired root.
-    const trust = version < this.#trustVersion ? this.#stored.trust : told
+    const trust = version < this.#trustVersion ? this.#stored.trust : trustUpdate
     this.#stored = { ...this.#stored, keys, certificate, trust, dataKey, meeting: undefined }
     this.#show = () => {
       this.credentials.replace({ own: { certificate, keys }, trust: this.#stored.trust })

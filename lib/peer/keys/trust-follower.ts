@@ -9,7 +9,7 @@ export interface TrustFollowerDeps {
   readonly pool: LinkPool
   readonly clock: Clock
   readonly logger: Logger
-  learn(news: TrustUpdate): void
+  learn(update: TrustUpdate): void
 }
 
 /** The stream of trust updates from each linked manager. It lasts as long as the link, but does not keep the link open. */
@@ -58,7 +58,7 @@ export class TrustFollower {
     // A demoted manager soon reconnects as a worker, and trust data must not come from a worker.
     while (!signal.aborted && pool.link(node)?.identity.role === 'manager') {
       try {
-        for await (const news of pool.stream(node, trustCall, null, { signal })) learn(readTrustUpdate(news))
+        for await (const update of pool.stream(node, trustCall, null, { signal })) learn(readTrustUpdate(update))
       } catch (error) {
         logger.debug({ node, error: messageOf(error) }, 'the stream of trust updates failed')
       }

@@ -47,7 +47,7 @@ export class MemberFile {
   }
 
   /** Schedules a write unless the event is transient. */
-  heard(type: SwimEvent['type']): void {
+  onEvent(type: SwimEvent['type']): void {
     if (!passing.has(type)) this.changed()
   }
 

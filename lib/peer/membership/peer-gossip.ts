@@ -178,7 +178,7 @@ export class PeerGossip implements AsyncDisposable {
         }
       },
       health,
-      tell: (load) => this.#diskErrors.has(this.#o.node) || this.#load.set('', load),
+      publish: (load) => this.#diskErrors.has(this.#o.node) || this.#load.set('', load),
     })
     meter.start()
     this.#undo.push(() => meter.stop())
@@ -256,11 +256,11 @@ export class PeerGossip implements AsyncDisposable {
     const rejectedNodeTracker = new RejectedNodeTracker()
     const check = (): void => {
       for (const { id, state } of store.view().nodes()) {
-        const standing = state === 'down' ? 'failed' : 'alive'
+        const ownerState = state === 'down' ? 'failed' : 'alive'
         // The first pass also reports live nodes, because an earlier `followStore` may have left one hidden.
-        if (states.get(id) === standing) continue
-        states.set(id, standing)
-        this.#gossip.setOwnerState(id, standing, managersScope)
+        if (states.get(id) === ownerState) continue
+        states.set(id, ownerState)
+        this.#gossip.setOwnerState(id, ownerState, managersScope)
       }
       for (const id of rejectedNodeTracker.since(store.view().cluster)) {
         states.delete(id)

@@ -68,7 +68,7 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
     this.#undo.push(
       this.#runner.watch(({ type, member: { id } }) => {
         this.member(id)
-        this.#file?.heard(type)
+        this.#file?.onEvent(type)
       }),
     )
     this.#runner.start()

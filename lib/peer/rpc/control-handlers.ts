@@ -63,7 +63,7 @@ function callHandler(method: UnaryMethod, { gate, manager }: ControlHandlerDeps)
     await own.confirm(deadlineMs).catch((error: unknown) => {
       throw token === 'replaced' ? unknownOutcome(method, requestId, error) : error
     })
-    if (!link.isStillBelieved) throw outdatedClient()
+    if (!link.isStillTrusted) throw outdatedClient()
     return response
   }
 }

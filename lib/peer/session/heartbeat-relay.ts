@@ -102,7 +102,7 @@ export class BeatRelay {
   /** Never rejects. */
   async #sendRequest(leader: string, beats: readonly Beat[]): Promise<void> {
     const nowMs = this.#deps.clock.now()
-    const told = beats.map(({ node, session, heardMs, observation }) => ({
+    const relayed = beats.map(({ node, session, heardMs, observation }) => ({
       node,
       session,
       agoMs: nowMs - heardMs,
@@ -110,7 +110,7 @@ export class BeatRelay {
     }))
     try {
       const options = { deadlineMs: relayMs, channel: 'session' } as const
-      const responses = read(responsesSchema, await this.#deps.pool().call(leader, 'relay.beats', { beats: told }, options))
+      const responses = read(responsesSchema, await this.#deps.pool().call(leader, 'relay.beats', { beats: relayed }, options))
       for (const [at, { response }] of beats.entries()) {
         const reply = responses[at]
         if (reply === undefined) response.reject(missingResponseError())

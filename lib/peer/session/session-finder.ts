@@ -24,7 +24,7 @@ type KnownManager = Pick<Manager, 'leading' | 'term' | 'sessions' | 'leaderWithi
 
 export interface SessionFinderDeps {
   readonly node: string
-  readonly pool: Pick<LinkPool, 'call' | 'stream' | 'keep' | 'release' | 'link' | 'observe' | 'doubt'>
+  readonly pool: Pick<LinkPool, 'call' | 'stream' | 'keep' | 'release' | 'link' | 'observe' | 'suspect'>
   readonly clock: Clock
   readonly random: Random
   /** Undefined on a worker, and on a manager that has not yet seen a leader. */
@@ -122,7 +122,7 @@ export class SessionFinder {
     const target = leader ?? this.#nextManager(manager === undefined ? this.#line() : this.#linked())
     if (leader === undefined) this.#hold(target)
     // The fault that cut off one manager may affect all of them, so the next link may be stuck too.
-    if (wasUnanswered) this.#deps.pool.doubt(target.node)
+    if (wasUnanswered) this.#deps.pool.suspect(target.node)
     const isDetour = manager !== undefined && leader === undefined
     const way: Way = { manager: target, isDetour, isOpen: false, moved: new AbortController(), closed: new AbortController() }
     this.#way = way
@@ -232,7 +232,7 @@ export class SessionFinder {
   }
 
   /** Call when the manager list may have changed: the standby node may no longer be a manager. */
-  heardManagers(): void {
+  onManagersChanged(): void {
     if (this.#way?.isOpen && !this.#way.closed.signal.aborted) this.#planStandby()
   }
 

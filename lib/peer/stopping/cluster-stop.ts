@@ -10,7 +10,7 @@ export interface ClusterStopDeps {
 }
 
 /** Whether so many managers have left that no quorum remains. A silent manager does not count, because it may return. */
-export function isDeserted({ membership, voters, managers }: ClusterStopDeps): boolean {
+export function isQuorumGone({ membership, voters, managers }: ClusterStopDeps): boolean {
   const hasLeft = (node: string): boolean => membership.member(node)?.state === 'left'
   const voting = voters()
   if (voting !== undefined) return voting.filter(hasLeft).length * 2 >= voting.length && voting.length > 0
@@ -18,10 +18,10 @@ export function isDeserted({ membership, voters, managers }: ClusterStopDeps): b
   return known.length > 0 && known.every(hasLeft)
 }
 
-/** Calls `callback` when `isDeserted` holds. Returns an unsubscribe function. */
-export function whenDeserted(deps: ClusterStopDeps, callback: () => void): () => void {
+/** Calls `callback` when `isQuorumGone` holds. Returns an unsubscribe function. */
+export function whenQuorumGone(deps: ClusterStopDeps, callback: () => void): () => void {
   const check = (): void => {
-    if (isDeserted(deps)) callback()
+    if (isQuorumGone(deps)) callback()
   }
   const undo = deps.membership.observe(check)
   check()

@@ -14,7 +14,7 @@ export interface DrainOptions {
   readonly logger: Logger
   readonly timeoutMs: number
   /** Aborts once no quorum remains to move the tasks. */
-  readonly deserted?: AbortSignal
+  readonly quorumGone?: AbortSignal
   /**
    * Records that an active node is drained only in order to stop, so that `Undraining` reverts it. Called before the drain,
    * because the process may be killed or the response lost.
@@ -26,8 +26,8 @@ const checkIntervalMs = 100
 
 /** Moves the node's tasks elsewhere before it stops; gives up after `timeoutMs`. Never rejects. */
 export async function drainNode(options: DrainOptions): Promise<void> {
-  const { node, nodes, logger, timeoutMs, draining, deserted } = options
-  const call = { deadlineMs: Math.min(timeoutMs, deadlineMsMax), ...(deserted && { signal: deserted }) }
+  const { node, nodes, logger, timeoutMs, draining, quorumGone } = options
+  const call = { deadlineMs: Math.min(timeoutMs, deadlineMsMax), ...(quorumGone && { signal: quorumGone }) }
   const keep = async (): Promise<boolean> => {
     try {
       await draining()
@@ -47,7 +47,7 @@ export async function drainNode(options: DrainOptions): Promise<void> {
     await tasksGone(options, call)
     if (!isRetained) await keep() // the disk may have room again
   } catch (error) {
-    if (deserted?.aborted) logger.info({ node }, 'the whole cluster stops: its tasks stop with it')
+    if (quorumGone?.aborted) logger.info({ node }, 'the whole cluster stops: its tasks stop with it')
     else logger.warn({ error: messageOf(error) }, 'could not drain; stopping anyway')
   }
 }

@@ -13,14 +13,14 @@ const pollIntervalMs = 10
 
 /**
  * Never rejects.
- * @param deserted Aborts when too few managers remain to respond.
+ * @param quorumGone Aborts when too few managers remain to respond.
  * @param resigned The agent's session when this leader resigned. Leadership may have moved since.
  */
 export async function handOverEarly(
   manager: Pick<Manager, 'leading' | 'handOver'> | undefined,
   agent: Pick<Agent, 'session' | 'reserved'> | undefined,
   clock: Clock,
-  deserted: AbortSignal,
+  quorumGone: AbortSignal,
   resigned?: Agent['session'],
 ): Promise<void> {
   if (manager === undefined || agent === undefined || (!manager.leading && resigned === undefined)) return
@@ -29,5 +29,5 @@ export async function handOverEarly(
   // The agent needs a session with the new leader to report the end of its tasks.
   const hasSession = (): boolean => manager.leading || (agent.session !== undefined && agent.session !== old)
   const endMs = clock.now() + (agent.reserved().tasks === 0 ? farewellWithinMs : sessionWithinMs)
-  while (!hasSession() && clock.now() < endMs && !deserted.aborted) await pause(clock, pollIntervalMs)
+  while (!hasSession() && clock.now() < endMs && !quorumGone.aborted) await pause(clock, pollIntervalMs)
 }

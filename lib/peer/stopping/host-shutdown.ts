@@ -17,7 +17,7 @@ export interface ShutdownDeps {
   readonly random: Random
   readonly logger: Logger
   /** Aborts once no quorum remains to move the tasks. */
-  readonly deserted: AbortSignal
+  readonly quorumGone: AbortSignal
 }
 
 /** After the moves, open connections get this long. An idle database pool never closes, so more would only delay the reboot. */
@@ -38,11 +38,11 @@ export function moveBudgetMs(stopTimeoutMs: number, stopGraceMs: number): number
 
 /** Resolves when the node should stop its remaining tasks, or with `unsupported` below feature level 7. Never rejects. */
 export async function drainForShutdown(deps: ShutdownDeps, stopTimeoutMs: number): Promise<'done' | 'unsupported'> {
-  const { node, caller, clock, random, logger, deserted } = deps
+  const { node, caller, clock, random, logger, quorumGone } = deps
   const beganMs = clock.now()
   try {
-    while (!deserted.aborted) {
-      const head = { requestId: makeId(random), deadlineMs: callMs, signal: deserted, by: node }
+    while (!quorumGone.aborted) {
+      const head = { requestId: makeId(random), deadlineMs: callMs, signal: quorumGone, by: node }
       const { moving, stopGraceMs } = await caller.call('nodes.shutdown', { ref: node }, head)
       if (moving === 0) break
       if (clock.now() - beganMs >= moveBudgetMs(stopTimeoutMs, stopGraceMs)) {
@@ -52,7 +52,7 @@ export async function drainForShutdown(deps: ShutdownDeps, stopTimeoutMs: number
         )
         break
       }
-      await pause(clock, pollMs, deserted)
+      await pause(clock, pollMs, quorumGone)
     }
   } catch (error) {
     const isBelowLevel = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level'
@@ -60,7 +60,7 @@ export async function drainForShutdown(deps: ShutdownDeps, stopTimeoutMs: number
       logger.warn({}, 'draining at shutdown needs feature level 7; stopping without a drain')
       return 'unsupported'
     }
-    if (!deserted.aborted) logger.warn({ error: messageOf(error) }, 'could not drain before the shutdown; stopping all tasks')
+    if (!quorumGone.aborted) logger.warn({ error: messageOf(error) }, 'could not drain before the shutdown; stopping all tasks')
   }
   return 'done'
 }

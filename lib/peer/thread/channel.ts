@@ -68,7 +68,7 @@ export class CallChannel<Own, Other extends Methods<Other>> {
   }
 
   /** A call that fails only when the other side has ended, and then no longer matters. Never rejects. */
-  async tell<M extends keyof Other & string>(method: M, argument?: Argument<Other[M]>, counter?: ByteCounter): Promise<void> {
+  async notify<M extends keyof Other & string>(method: M, argument?: Argument<Other[M]>, counter?: ByteCounter): Promise<void> {
     await this.call(method, argument, undefined, counter).catch(() => undefined)
   }
 

@@ -20,7 +20,7 @@ const aheadMax = { items: 256, bytes: 1024 * 1024 }
 
 export class Host {
   readonly channel: CallChannel<ThreadCalls, AppCalls>
-  readonly outbox = new Outbox((notices) => this.channel.tell('notices', notices))
+  readonly outbox = new Outbox((notices) => this.channel.notify('notices', notices))
   readonly leases = new Map<number, LeaseRenewal>()
   readonly logger: Logger
   /** Called when `hangReason` has changed, and after each `hangMs` of a hang. */
@@ -57,7 +57,7 @@ export class Host {
     watchHangs({
       clock: systemClock,
       hangMs,
-      ping: () => this.channel.tell('ping'),
+      ping: () => this.channel.notify('ping'),
       ticks: () => Atomics.load(cells, cell.turns),
       changed: (state) => this.#appIs(state),
     })
@@ -80,7 +80,7 @@ export class Host {
     let ahead = { items: 0, bytes: 0 }
     for await (const item of items) {
       if (signal.aborted) return
-      const taken = this.channel.tell('item', [id, item], ahead)
+      const taken = this.channel.notify('item', [id, item], ahead)
       if (++ahead.items < aheadMax.items && ahead.bytes < aheadMax.bytes) continue
       await taken
       ahead = { items: 0, bytes: 0 }

@@ -60,15 +60,15 @@ export class HostedPeer implements RemoteApp, Holders {
   }
 
   finishWork(withinMs: number, runsMs?: number): void {
-    void this.#host.channel.tell('finishWork', { withinMs, runsMs })
+    void this.#host.channel.notify('finishWork', { withinMs, runsMs })
   }
 
   /** Waits for the app's work, unless the app hangs. */
-  async stop(deserted?: AbortSignal): Promise<void> {
+  async stop(quorumGone?: AbortSignal): Promise<void> {
     const [host, hung] = [this.#host, deferred<boolean>()]
     host.hangObservers.add(() => hung.resolve(false))
     if (host.hangReason !== undefined) hung.resolve(false)
-    this.hasLeaderWork = await Promise.race([host.channel.call('stopHolders', undefined, deserted), hung.promise])
+    this.hasLeaderWork = await Promise.race([host.channel.call('stopHolders', undefined, quorumGone), hung.promise])
     host.loseLeases('the peer has stopped')
   }
 
@@ -78,7 +78,7 @@ export class HostedPeer implements RemoteApp, Holders {
   }
 
   #serveMembers(peer: Peer): void {
-    const [{ channel, outbox }, unheard] = [this.#host, new Set(Object.keys(forwarded))]
+    const [{ channel, outbox }, withoutListeners] = [this.#host, new Set(Object.keys(forwarded))]
     channel.serve({
       stop: (o) => peer.stop(o),
       leave: (o) => peer.leave(o),
@@ -88,7 +88,7 @@ export class HostedPeer implements RemoteApp, Holders {
       metrics: () => peer.metrics(),
       link: (o) => started(peer.dashboard, 'dashboard').link(o),
       listen(event) {
-        if (unheard.delete(event)) peer.on(event, (value: unknown) => outbox.push({ type: 'event', event, value }))
+        if (withoutListeners.delete(event)) peer.on(event, (value: unknown) => outbox.push({ type: 'event', event, value }))
       },
     })
   }

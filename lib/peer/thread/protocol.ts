@@ -112,5 +112,5 @@ export interface AppCalls {
   run(name: AppFunction): Promise<string | undefined>
   finishWork(limits: { readonly withinMs: number; readonly runsMs: number | undefined }): void
   /** Resolves with whether the app has leader work. */
-  stopHolders(nothing: undefined, deserted?: AbortSignal): Promise<boolean>
+  stopHolders(nothing: undefined, quorumGone?: AbortSignal): Promise<boolean>
 }

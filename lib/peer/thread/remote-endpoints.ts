@@ -51,7 +51,7 @@ export function remoteClients(thread: Thread): ServiceClients {
     silentNodes: () => silentNodes,
     openGateway: () => channel.call('openGateway'),
     openAddress: (address) => channel.call('openAddress', address),
-    countRequests: (byTask) => void channel.tell('countRequests', byTask),
+    countRequests: (byTask) => void channel.notify('countRequests', byTask),
   })
   whenAborted(thread.ended, () => clients.pool.stop())
   return clients

@@ -85,7 +85,7 @@ export class RemoteLease implements LeaseRenewal {
       this.#unlisten?.()
       this.#ended.abort(reason)
       this.#listener?.ended(reason)
-      this.#closed = this.#thread.channel.tell('closeLease', this.#number)
+      this.#closed = this.#thread.channel.notify('closeLease', this.#number)
     }
     return this.#closed ?? Promise.resolve()
   }

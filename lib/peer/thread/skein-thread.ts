@@ -33,7 +33,7 @@ export function serve(): void {
 function rereader({ channel }: Host): () => Promise<string> {
   let pending: Promise<string | undefined> | undefined
   let pinged: Promise<void> | undefined
-  const ping = (): Promise<void> => (pinged ??= channel.tell('ping').finally(() => (pinged = undefined)))
+  const ping = (): Promise<void> => (pinged ??= channel.notify('ping').finally(() => (pinged = undefined)))
   return async () => {
     pending ??= channel.call('run', 'reread').finally(() => (pending = undefined))
     const url = pending

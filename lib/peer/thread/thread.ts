@@ -129,7 +129,7 @@ export class Thread {
 
   /** Never rejects. Idempotent. */
   async close(): Promise<void> {
-    await this.channel.tell('flush')
+    await this.channel.notify('flush')
     this.#end(new SkeinError('ERR_SKEIN_STOPPED', 'this peer or client has stopped', { what: 'peer' }))
     await this.#worker.terminate()
   }

@@ -20,7 +20,7 @@ export async function connectInThread(url: string, o: ClientOptions, hangMs: num
     o.signal?.removeEventListener('abort', stop)
     await app.stop(thread.ended)
     await app.finishCalls(o.signal)
-    await thread.channel.tell('stop')
+    await thread.channel.notify('stop')
     await thread.close()
   }
   whenAborted(o.signal, stop)

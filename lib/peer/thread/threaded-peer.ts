@@ -91,11 +91,11 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     }
     thread.onNotice = (notice) => {
       if (notice.type === 'task left') clients.pool.leave(notice.task)
-      if (notice.type === 'event') this.#tell(notice.event, notice.value)
+      if (notice.type === 'event') this.#emit(notice.event, notice.value)
     }
     thread.channel.serve({
       finishWork: ({ withinMs, runsMs }) => this.#app.finishWork(withinMs, runsMs),
-      stopHolders: (_, deserted) => this.#app.stop(deserted).then(() => this.#app.hasLeaderWork),
+      stopHolders: (_, quorumGone) => this.#app.stop(quorumGone).then(() => this.#app.hasLeaderWork),
     })
     this.#ended = this.#awaitEnd()
     whenAborted(
@@ -187,7 +187,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
       [Symbol.dispose]: (): void => {
         if (this.#announced.get(name) !== announcement) return
         this.#announced.delete(name)
-        if (this.#thread.tryCallSync('withdraw', name) === undefined) void this.#thread.channel.tell('withdraw', name)
+        if (this.#thread.tryCallSync('withdraw', name) === undefined) void this.#thread.channel.notify('withdraw', name)
       },
     }
     this.#announced.set(name, announcement)
@@ -197,15 +197,15 @@ class ThreadedPeer extends ClusterMembers implements Peer {
   on<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this {
     warnIfUnknown('on', event, this.#options.logger)
     this.#events.on(event, listener as never)
-    if (event === 'stall') this.#sampleIfHeard()
-    else if (this.#thread.tryCallSync('listen', event) === undefined) void this.#thread.channel.tell('listen', event)
+    if (event === 'stall') this.#sampleIfSubscribed()
+    else if (this.#thread.tryCallSync('listen', event) === undefined) void this.#thread.channel.notify('listen', event)
     return this
   }
 
   off<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this {
     warnIfUnknown('off', event, this.#options.logger)
     this.#events.off(event, listener as never)
-    this.#sampleIfHeard()
+    this.#sampleIfSubscribed()
     return this
   }
 
@@ -215,9 +215,9 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     this.#isStopping = true
     // No job or cron run may start from now on. The thread knows the time limit, and sends it.
     this.#app.finishWork(Number.POSITIVE_INFINITY, timeoutMs)
-    const told = this.#thread.channel.tell('stop', { drain, timeoutMs, tasks })
+    const stopRequest = this.#thread.channel.notify('stop', { drain, timeoutMs, tasks })
     await awaitHostStop(
-      told.then(() => this.#ended),
+      stopRequest.then(() => this.#ended),
       this.#app.handlers,
     )
   }
@@ -238,18 +238,18 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     const end = await this.#thread.channel.call('ended').catch((failure: unknown) => ({ failure, readings: this.#last }))
     this.#last = end.readings
     await Promise.all([this.#app.stop(AbortSignal.abort()), this.#thread.close()])
-    this.#sampleIfHeard()
+    this.#sampleIfSubscribed()
     return end.failure
   }
 
-  #tell(event: keyof PeerEvents, value: unknown): void {
+  #emit(event: keyof PeerEvents, value: unknown): void {
     if (event === 'leader') this.#leadsInEvent = (value as PeerEvents['leader'][0]).leader === this.id
     if (event === 'role') this.#remember({ role: (value as PeerEvents['role'][0]).role })
-    this.#events.tell(event, value as never)
+    this.#events.notify(event, value as never)
     this.#leadsInEvent = undefined
   }
 
-  #sampleIfHeard(): void {
+  #sampleIfSubscribed(): void {
     if (!this.#thread.ended.aborted && this.#events.listenerCount('stall') > 0) {
       this.#stopSampling ??= sampleStalls(systemClock, this.#events)
       return

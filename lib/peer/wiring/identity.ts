@@ -118,7 +118,7 @@ export async function startJoinWatch(peer: PeerState): Promise<void> {
 export function startRediscovery(peer: PeerState): void {
   const [seeds, pool, clock] = [peer.seeds, peer.thePool(), peer.clock]
   const [manager, managers] = [() => peer.manager, () => peer.managerAddresses()]
-  const heard = (news: readonly ManagerAddress[]): void => peer.identity.heardManagers(news)
+  const onManagers = (latest: readonly ManagerAddress[]): void => peer.identity.saveManagers(latest)
   const onRejected = (error: SkeinError): void => peer.startupWatch?.fail(error)
   peer.rediscovery = new ManagerRediscovery({
     node: peer.id,
@@ -128,7 +128,7 @@ export function startRediscovery(peer: PeerState): void {
     clock,
     manager,
     managers,
-    heard,
+    onManagers,
     onRejected,
   })
   peer.rediscovery.start()

@@ -121,17 +121,17 @@ export async function chooseAddress(peer: PeerState): Promise<void> {
     ...((await seeds?.list()) ?? []),
     ...peer.managerAddresses().flatMap((each) => (each.node === peer.id ? [] : [each.address])),
   ]
-  const surroundings = { interfaces: hostAddresses(), sourceTo: hostSourceTo, others, last: peer.stored?.address }
-  const address = await advertisedAddress(peer.thePool(), peer.options.advertise, surroundings)
-  if (peer.options.advertise === undefined && isOnBridge(address, surroundings.interfaces))
+  const hostNetwork = { interfaces: hostAddresses(), sourceTo: hostSourceTo, others, last: peer.stored?.address }
+  const address = await advertisedAddress(peer.thePool(), peer.options.advertise, hostNetwork)
+  if (peer.options.advertise === undefined && isOnBridge(address, hostNetwork.interfaces))
     peer.options.logger.warn({ address }, "other hosts cannot connect to the address of an engine's bridge; set --advertise")
-  if (surroundings.last && !hasAddress(surroundings.interfaces, surroundings.last)) peer.awaitedAddress = surroundings.last
+  if (hostNetwork.last && !hasAddress(hostNetwork.interfaces, hostNetwork.last)) peer.awaitedAddress = hostNetwork.last
   peer.identity.now = { ...peer.known(), address }
 }
 
 export function watchAddress(peer: PeerState): void {
   const [{ advertise, logger }, { signal }, { address: bound }] = [peer.options, peer.stopping, peer.thePool()]
-  const [node, told, clock, managers] = [peer.id, peer.known().address, peer.chores, () => peer.managerAddresses()]
+  const [node, advertised, clock, managers] = [peer.id, peer.known().address, peer.chores, () => peer.managerAddresses()]
   const moved = async (address: string): Promise<void> => {
     const saved = peer.identity.keep({ ...peer.known(), address })
     for (const each of [peer.membership, peer.gossip?.ownEndpoints]) each?.moved(address)
@@ -144,7 +144,7 @@ export function watchAddress(peer: PeerState): void {
     node,
     bound,
     advertise,
-    told,
+    advertised,
     awaited: peer.awaitedAddress,
     clock,
     logger,

@@ -58,7 +58,7 @@ export async function startRoles(peer: PeerState, holders: Holders, events: AppE
         machines: peer.machines,
         self: () => peer.known(),
         tookPart: () => tookPart(peer),
-        learn: (news) => peer.keyWork?.learn(news),
+        learn: (update) => peer.keyWork?.learn(update),
         levelIs: (level) => peer.identity.levelIs(level),
         hasCompany: () => peer.identity.hasCompany(),
         duplicates: () => peer.duplicates.found,
@@ -66,7 +66,7 @@ export async function startRoles(peer: PeerState, holders: Holders, events: AppE
           holders.leadsIn(leader === peer.id ? term : undefined)
           events.leaderChanged(leader, term)
         },
-        unheard: () => peer.keyWork?.renew(),
+        onLeaderUnseen: () => peer.keyWork?.renew(),
         ingress: () => started(peer.ingress, 'ingress'),
         bulk: peer.bulk,
         usage: usageSources(peer),
@@ -134,8 +134,8 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   const { disk } = peer.theDirectory()
   peer.agent = new Agent({
     node: peer.id,
-    description: (probeTroubles) =>
-      describeNode(peer.options.drivers, peer.options.genericResources, probeTroubles, {
+    description: (probeErrors) =>
+      describeNode(peer.options.drivers, peer.options.genericResources, probeErrors, {
         clock: peer.clock,
         logger: peer.options.logger,
         signal: peer.stopping.signal,
@@ -160,8 +160,8 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     routes: peer.routed,
     // First called when a session opens.
     onManagers: (managers) => {
-      peer.identity.heardManagers(managers)
-      finder.heardManagers()
+      peer.identity.saveManagers(managers)
+      finder.onManagersChanged()
       void peer.eventSources?.sessionChanged()
       registered.resolve()
     },

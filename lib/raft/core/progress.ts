@@ -121,7 +121,7 @@ export class Progress {
     const next = this.state === 'StateSnapshot' ? Math.max(this.match, this.pendingSnapshot) + 1 : this.match + 1
     this.#enter('StateProbe')
     this.next = next
-    this.#doubtSentCommit()
+    this.#lowerSentCommit()
   }
 
   becomeReplicate(): void {
@@ -185,7 +185,7 @@ export class Progress {
       this.next = Math.max(Math.min(rejected, matchHint + 1), this.match + 1)
       this.appendPaused = false
     }
-    this.#doubtSentCommit()
+    this.#lowerSentCommit()
     return true
   }
 
@@ -200,7 +200,7 @@ export class Progress {
     this.inflights.reset()
   }
 
-  #doubtSentCommit(): void {
+  #lowerSentCommit(): void {
     this.sentCommit = Math.min(this.sentCommit, this.next - 1)
   }
 }

@@ -181,7 +181,7 @@ export class RaftRunner implements AsyncDisposable {
       campaign: () => this.#node.campaign(),
     })
     this.#stuckDisk = new StuckDisk({
-      patienceMs: 5 * this.#electionMs,
+      writeTimeoutMs: 5 * this.#electionMs,
       writingSinceMs: () => this.#appender.writingSinceMs,
       heirs: () => this.quorum().answering.filter((id) => id !== options.id),
       node: this.#node,
@@ -339,13 +339,13 @@ export class RaftRunner implements AsyncDisposable {
     const messages = this.#inbox.open(from, frame)
     if (messages === undefined) return
     const nowMs = this.#options.clock.now()
-    this.#contacts.heard(from, nowMs)
+    this.#contacts.recordContact(from, nowMs)
     this.#roundTrips.arrived(from, messages, nowMs)
     this.#guard(() => {
       this.#inbox.take(from, messages)
       if (!messages.some(provesLeadership) || from !== this.#node.basicStatus().lead) return
-      const sleptTicks = this.#pace.heardLeader()
-      this.#grace.heardLeader(sleptTicks)
+      const sleptTicks = this.#pace.onLeaderMessage()
+      this.#grace.onLeaderMessage(sleptTicks)
       this.#age(sleptTicks)
     })
     this.#stragglers.check()
@@ -358,7 +358,7 @@ export class RaftRunner implements AsyncDisposable {
    */
   async receiveSnapshotPiece(from: RaftId, piece: Uint8Array): Promise<Uint8Array> {
     this.#requireRunning()
-    this.#contacts.heard(from, this.#options.clock.now())
+    this.#contacts.recordContact(from, this.#options.clock.now())
     return await this.#incoming.receive(from, piece)
   }
 
@@ -562,13 +562,13 @@ export class RaftRunner implements AsyncDisposable {
       return this.#applier.conf
     }
     this.#counts.reconfigured(this.#applier.conf, conf)
-    const tell = (): void => this.#proposals.resolve(entry.index, entry.term, copyConf(conf))
+    const notify = (): void => this.#proposals.resolve(entry.index, entry.term, copyConf(conf))
     // A remaining voter replies once the commit index is durable. A former voter does not need that index, and must reply now
     // because stepping down in this cycle fails its pending proposals.
-    if (conf.voters.includes(this.#options.id)) void this.#appender.committed().then(tell)
-    else tell()
+    if (conf.voters.includes(this.#options.id)) void this.#appender.committed().then(notify)
+    else notify()
     this.#outgoing.keepTo(conf)
-    this.#events.tell({ type: 'conf', conf })
+    this.#events.notify({ type: 'conf', conf })
     return conf
   }
 
@@ -581,7 +581,7 @@ export class RaftRunner implements AsyncDisposable {
     this.#snapshotter.installed(index)
     this.#counts.snapshotsInstalled++
     this.#counts.installSeconds.add((clock.now() - beganMs) / 1_000)
-    if (this.#phase === 'running') this.#events.tell({ type: 'conf', conf: confState })
+    if (this.#phase === 'running') this.#events.notify({ type: 'conf', conf: confState })
   }
 
   #snapshotStored(message: Message): void {

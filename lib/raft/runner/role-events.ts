@@ -55,10 +55,10 @@ export class RaftEvents {
     const event = this.#roles.next(status, appliedTerm)
     if (event === undefined) return
     if (event.leader !== 0) this.leaderChanges++
-    this.tell(event)
+    this.notify(event)
   }
 
-  tell(event: RaftEvent): void {
+  notify(event: RaftEvent): void {
     debug('%d: %o', this.#id, event)
     for (const listener of [...this.#listeners])
       notify('a listener of observe', listener, event.type === 'conf' ? { ...event, conf: copyConf(event.conf) } : { ...event })

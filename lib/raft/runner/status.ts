@@ -68,24 +68,24 @@ export function runnerStatusOf(
  * process is stalled, so a stall does not make other peers look silent.
  */
 export class Contacts {
-  readonly #heard = new Map<RaftId, { readonly atMs: number; readonly atTick: number }>()
+  readonly #lastContact = new Map<RaftId, { readonly atMs: number; readonly atTick: number }>()
   #ticks = 0
 
   tick(): void {
     this.#ticks++
   }
 
-  heard(id: RaftId, nowMs: number): void {
-    this.#heard.set(id, { atMs: nowMs, atTick: this.#ticks })
+  recordContact(id: RaftId, nowMs: number): void {
+    this.#lastContact.set(id, { atMs: nowMs, atTick: this.#ticks })
   }
 
   /** Undefined if the peer has sent nothing yet. */
   heardAtMs(id: RaftId): number | undefined {
-    return this.#heard.get(id)?.atMs
+    return this.#lastContact.get(id)?.atMs
   }
 
   isHeard(id: RaftId, withinTicks: number): boolean {
-    return this.#ticks - (this.#heard.get(id)?.atTick ?? Number.NEGATIVE_INFINITY) <= withinTicks
+    return this.#ticks - (this.#lastContact.get(id)?.atTick ?? Number.NEGATIVE_INFINITY) <= withinTicks
   }
 
   quorum(self: RaftId, { voters }: ConfState, withinTicks: number): QuorumStatus {

@@ -176,7 +176,7 @@ async function readSegment(path: string, seq: number): Promise<Found> {
 /** Applies the startup checks of recover.ts, but reports every failure instead of only the first. */
 function evaluate(logDir: string, found: readonly Found[]): { readonly contents: WalContents; readonly damage: Damage[] } {
   const damage: Damage[] = []
-  const tell = (at: { file: string; offset?: number }, why: string, before: Found | undefined): void => {
+  const report = (at: { file: string; offset?: number }, why: string, before: Found | undefined): void => {
     const last = before === undefined ? undefined : lastEntryOf(before)
     const lost = last === undefined ? 'what this file held' : `whatever followed entry ${last.index} of term ${last.term}`
     damage.push({ ...at, why, lost, remedy: damagedLogRemedy })
@@ -185,17 +185,18 @@ function evaluate(logDir: string, found: readonly Found[]): { readonly contents:
     const { path: file, seq, header, sealed, torn } = each
     const [before, next] = [found[i - 1], found[i + 1]]
     if (before !== undefined && seq !== before.seq + 1) {
-      tell({ file: join(logDir, segmentName(before.seq + 1)) }, 'the segment is missing', before)
+      report({ file: join(logDir, segmentName(before.seq + 1)) }, 'the segment is missing', before)
     }
-    if (each.damage !== undefined) tell({ file, offset: each.damage.offset }, each.damage.why, each)
-    else if (header !== undefined && header.seq !== seq) tell({ file, offset: 0 }, `the file holds segment ${header.seq}`, before)
+    if (each.damage !== undefined) report({ file, offset: each.damage.offset }, each.damage.why, each)
+    else if (header !== undefined && header.seq !== seq)
+      report({ file, offset: 0 }, `the file holds segment ${header.seq}`, before)
     else if (header !== undefined && before?.sealed && seq === before.seq + 1 && header.previousCrc !== before.crc) {
-      tell({ file, offset: 0 }, 'the segment does not continue the one before it', before)
+      report({ file, offset: 0 }, 'the segment does not continue the one before it', before)
     } else if (next === undefined && sealed) {
-      tell({ file: join(logDir, segmentName(seq + 1)) }, 'the segment is missing', each)
+      report({ file: join(logDir, segmentName(seq + 1)) }, 'the segment is missing', each)
     } else if (next !== undefined && !sealed && !isUnfinishedRotation(next, found)) {
       const reason = torn ? 'its last record was cut short' : 'the segment ends without its seal'
-      tell({ file, offset: each.sizeBytes }, `${reason}, and later segments exist`, each)
+      report({ file, offset: each.sizeBytes }, `${reason}, and later segments exist`, each)
     }
   })
   return { contents: replayed(logDir, found, damage), damage }

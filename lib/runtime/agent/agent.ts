@@ -24,7 +24,7 @@ import { DriverRegistry } from '../drivers/registry.js'
 import type { TaskBlobs } from '../drivers/task-blobs.js'
 import { liveSession, openSession, type SessionParts } from './agent-session.js'
 import { taskLogs } from './logs.js'
-import { ProbeTroubles } from './probe-troubles.js'
+import { ProbeErrors } from './probe-errors.js'
 import { Reporter, type ReportSink } from './reporter.js'
 import { LogArchive, type LogRetention } from './retained-logs/archive.js'
 import { LogCollector } from './retained-logs/collector.js'
@@ -52,7 +52,7 @@ export interface AgentOptions {
   /** Node id. */
   readonly node: string
   /** Describes this node. Called again for each session. */
-  readonly description: (probeTroubles: ReadonlyMap<string, string>) => Promise<NodeDescription>
+  readonly description: (probeErrors: ReadonlyMap<string, string>) => Promise<NodeDescription>
   /** The host:port at which this peer accepts links. Called again for each session. */
   readonly address: () => string
   /** The agent owns the drivers and closes them when it stops. */
@@ -94,7 +94,7 @@ export interface AgentStopOptions {
    */
   readonly drain?: 'stop-tasks' | 'leave-tasks' | 'keep-containers'
   /** Aborts when too few managers remain to record the leave request. The agent then stops waiting for a response. */
-  readonly unheard?: AbortSignal
+  readonly quorumGone?: AbortSignal
 }
 
 /** The reconnect delay is drawn from [b/2, b), where b doubles from firstMs to maxMs. An opened session resets b. */
@@ -123,7 +123,7 @@ export class Agent implements AsyncDisposable {
   readonly #registry: DriverRegistry
   readonly #db: TaskRows
   readonly #worker: Worker
-  readonly #probeTroubles: ProbeTroubles
+  readonly #probeErrors: ProbeErrors
   readonly #logs: LogCollector | undefined
   readonly #stopping = new AbortController()
   readonly #fault = deferred<unknown>()
@@ -145,9 +145,9 @@ export class Agent implements AsyncDisposable {
       const store = options.logs.dir === undefined ? segmentsInMemory() : segmentsOnDisk(options.logs.dir)
       this.#logs = new LogCollector(new LogArchive({ ...options.logs, store, clock: options.clock, logger: this.#logger }))
     }
-    this.#probeTroubles = new ProbeTroubles(options.clock, this.#stopping.signal, () => this.#statusChanged())
+    this.#probeErrors = new ProbeErrors(options.clock, this.#stopping.signal, () => this.#statusChanged())
     this.#worker = new Worker({
-      probeTroubles: this.#probeTroubles,
+      probeErrors: this.#probeErrors,
       logs: this.#logs,
       node: options.node,
       generic: options.generic,
@@ -256,8 +256,8 @@ export class Agent implements AsyncDisposable {
   }
 
   /** Stops the agent. May be called repeatedly; the options of the first call apply. */
-  stop({ drain = 'stop-tasks', unheard = new AbortController().signal }: AgentStopOptions = {}): Promise<void> {
-    this.#stopped ??= this.#stop(drain, unheard)
+  stop({ drain = 'stop-tasks', quorumGone = new AbortController().signal }: AgentStopOptions = {}): Promise<void> {
+    this.#stopped ??= this.#stop(drain, quorumGone)
     return this.#stopped
   }
 
@@ -280,23 +280,23 @@ export class Agent implements AsyncDisposable {
     if (this.#logs !== undefined) yield* searchRetainedLogs(this.#logs, service, request, signal)
   }
 
-  async #stop(drain: AgentStopOptions['drain'], unheard: AbortSignal): Promise<void> {
+  async #stop(drain: AgentStopOptions['drain'], quorumGone: AbortSignal): Promise<void> {
     const { clock } = this.#options
     const tasks = drain === 'keep-containers' ? 'keep' : undefined
     this.announceStop()
     if (tasks === 'keep') await this.#worker.releaseContainers()
     // Leave the session first, so that no new tasks arrive and replacements start elsewhere while the tasks stop.
-    let left = await this.#sendLeave(unheard, tasks)
+    let left = await this.#sendLeave(quorumGone, tasks)
     await this.#worker.shutFence(stoppedReason)
     // A session may have opened since the first attempt.
-    left ??= await this.#sendLeave(unheard, tasks)
+    left ??= await this.#sendLeave(quorumGone, tasks)
     // The leader replaces a self-fencing task as soon as it knows that the task has ended. Only this node can report that.
-    if (left !== undefined && this.#worker.hasFenced) await this.#reportFinalStates(left, unheard)
+    if (left !== undefined && this.#worker.hasFenced) await this.#reportFinalStates(left, quorumGone)
     this.#stopping.abort()
     await this.#ended
     if (drain === 'leave-tasks') await this.#worker.leave(stoppedReason)
     else await this.#worker.halt(stoppedReason)
-    if (left !== undefined) await this.#reportFinalStates(left, unheard)
+    if (left !== undefined) await this.#reportFinalStates(left, quorumGone)
     await this.#logs?.close()
     for (const driver of this.#registry.all()) {
       try {
@@ -313,11 +313,11 @@ export class Agent implements AsyncDisposable {
    * Sends the leave request, so that the leader replaces the tasks without waiting for missed heartbeats. Resolves with the
    * session if the request was delivered, or still may be.
    */
-  async #sendLeave(unheard: AbortSignal, tasks: 'keep' | undefined): Promise<OpenSession | undefined> {
+  async #sendLeave(quorumGone: AbortSignal, tasks: 'keep' | undefined): Promise<OpenSession | undefined> {
     const session = this.#session
-    if (session === undefined || unheard.aborted) return undefined
+    if (session === undefined || quorumGone.aborted) return undefined
     const { node, clock } = this.#options
-    const signal = anySignal([this.#stopping.signal, unheard])
+    const signal = anySignal([this.#stopping.signal, quorumGone])
     try {
       // Do not reconnect: a new session would cancel the leave request.
       this.#isLeaving = true
@@ -331,12 +331,12 @@ export class Agent implements AsyncDisposable {
   }
 
   /** Reports how the tasks ended. Otherwise the cluster would list them as running until this node returns. */
-  async #reportFinalStates({ id, api }: OpenSession, unheard: AbortSignal): Promise<void> {
+  async #reportFinalStates({ id, api }: OpenSession, quorumGone: AbortSignal): Promise<void> {
     const { node, clock } = this.#options
     const over = new AbortController()
     try {
-      const told = this.#reporter.finish((reports) => api.report(node, id, reports), over.signal)
-      await within(clock, leaveTimeoutMs, told, unheard, 'report')
+      const reported = this.#reporter.finish((reports) => api.report(node, id, reports), over.signal)
+      await within(clock, leaveTimeoutMs, reported, quorumGone, 'report')
     } catch (error) {
       this.#logger.info({ node, why: messageOf(error) }, 'could not report final task states before leaving')
     } finally {
@@ -394,7 +394,7 @@ export class Agent implements AsyncDisposable {
       if (closed.aborted) end()
       const parts = this.#parts(link.api)
       const hello = {
-        description: await abortable(description(this.#probeTroubles.reported), over.signal, 'description'),
+        description: await abortable(description(this.#probeErrors.reported), over.signal, 'description'),
         address: address(),
         reports: this.#reporter.due(helloReportsMax),
         ...(this.#isShuttingDown && { isShuttingDown: true as const }),

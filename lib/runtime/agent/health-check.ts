@@ -8,7 +8,7 @@ import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '
 import type { Unit, UnitEnd } from '../drivers/driver.js'
 import { type ProbeTarget, probe } from './health-probe.js'
 import { type Health, healthAfter, probeDelayMs, type Readiness, readinessAfter, readyDelayMs } from './health-rules.js'
-import type { ProbeTroubles } from './probe-troubles.js'
+import type { ProbeErrors } from './probe-errors.js'
 import { endOfUnit } from './unit-lifecycle.js'
 import { pauseOrThrow, within } from './waits.js'
 
@@ -16,7 +16,7 @@ export interface HealthWatch extends ProbeTarget {
   readonly unit: Unit
   readonly check: HealthCheck
   readonly clock: Clock
-  readonly probeTroubles?: ProbeTroubles | undefined
+  readonly probeErrors?: ProbeErrors | undefined
   /** Called after each probe, with the reason if it failed. */
   readonly onProbe: (fault: string | undefined) => void
   /** Called after every probe, with the reason if it has no result. */
@@ -41,7 +41,7 @@ export async function watchHealth(watch: HealthWatch, from: 'starting' | 'health
     return await Promise.race([ended, probeUntilDecided(watch, from, anySignal([signal, over.signal]))])
   } finally {
     over.abort()
-    watch.probeTroubles?.set(watch, undefined)
+    watch.probeErrors?.set(watch, undefined)
   }
 }
 
@@ -92,7 +92,7 @@ export async function watchReadiness(watch: HealthWatch, reason: string | undefi
       await pauseOrThrow(clock, readyDelayMs(was, clock.now() - beganMs, intervalMs), signal)
     }
   } finally {
-    watch.probeTroubles?.set(ready, undefined)
+    watch.probeErrors?.set(ready, undefined)
   }
 }
 
@@ -113,7 +113,7 @@ async function resultOf(watch: HealthWatch, timeoutMs: number, signal: AbortSign
   const fault = await probeWithin({ ...watch, onDelay: (reason) => (blocker = reason) }, timeoutMs, signal)
   if (fault !== undefined && wasPaused(watch, watch.clock.now() - probedAtMs)) return { reason: 'it is paused' }
   const unreached = fault === undefined ? undefined : blocker
-  if (!signal.aborted) watch.probeTroubles?.set(watch, unreached)
+  if (!signal.aborted) watch.probeErrors?.set(watch, unreached)
   return unreached === undefined ? fault : { reason: `its probes do not reach it: ${unreached}` }
 }
 

@@ -39,7 +39,7 @@ export async function probe(
     const address = addressOf((http ?? tcp)?.port, target)
     return await (http === undefined ? probeTcp(address, signal) : probeHttp(address, http.path, signal))
   } catch (error) {
-    if (isNodeTrouble(error)) target.onDelay?.(messageOf(error))
+    if (isNodeError(error)) target.onDelay?.(messageOf(error))
     return messageOf(error)
   }
 }
@@ -48,7 +48,7 @@ export async function probe(
  * Node adds `- Local` to the error of a connection that never left this host, for lack of a route or a port. Without that mark,
  * EHOSTUNREACH means that nobody has the task's address. No request reaches such a task either, so it must be replaced.
  */
-function isNodeTrouble(error: unknown): boolean {
+function isNodeError(error: unknown): boolean {
   const { code = '', message = '' } = ((error as Error | undefined)?.cause ?? error ?? {}) as NodeJS.ErrnoException
   return isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') || nodeErrors.test(code) || /^connect (?!ECONN).* - Local /.test(message)
 }

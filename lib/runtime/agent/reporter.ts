@@ -83,7 +83,7 @@ export class Reporter {
           await abortable(changed, signal, 'report')
           continue
         }
-        const forget = await this.#tell(batch, send)
+        const forget = await this.#sendBatch(batch, send)
         if (forget.length > 0) onForget(forget)
       }
     } finally {
@@ -95,7 +95,7 @@ export class Reporter {
   /** Sends the unacknowledged reports and returns. @throws what `send` rejects with */
   async finish(send: SendReports, signal: AbortSignal): Promise<void> {
     for (let batch = this.#nextBatch(); batch.length > 0 && !signal.aborted; batch = this.#nextBatch())
-      await this.#tell(batch, send)
+      await this.#sendBatch(batch, send)
   }
 
   /** At most `max` unacknowledged reports, terminal states first. After a restart all reports are unacknowledged. */
@@ -104,7 +104,7 @@ export class Reporter {
     return due.sort((a, b) => Number(isTerminal(b.state)) - Number(isTerminal(a.state))).slice(0, max)
   }
 
-  async #tell(batch: readonly TaskReport[], send: SendReports): Promise<readonly string[]> {
+  async #sendBatch(batch: readonly TaskReport[], send: SendReports): Promise<readonly string[]> {
     const { forget } = await send(batch)
     for (const report of batch) {
       if (this.#latest.get(report.id) === report) this.#due.delete(report.id)

@@ -22,7 +22,7 @@ import type { GenericPool } from './generic-pool.js'
 import { type HealthResult, type HealthWatch, watchHealth, watchReadiness } from './health-check.js'
 import { earlyExitReason } from './health-rules.js'
 import type { Observer } from './observer.js'
-import type { ProbeTroubles } from './probe-troubles.js'
+import type { ProbeErrors } from './probe-errors.js'
 import type { LogCollector } from './retained-logs/collector.js'
 import {
   endsFromOutside,
@@ -64,7 +64,7 @@ export interface TaskRunnerOptions {
   /** Fires with the reason when this peer starts to shut down. */
   readonly ending: AbortSignal
   readonly traffic?: TaskTraffic | undefined
-  readonly probeTroubles?: ProbeTroubles | undefined
+  readonly probeErrors?: ProbeErrors | undefined
   readonly observer?: Pick<Observer, 'probed'> | undefined
   readonly generic: GenericPool
   readonly logs?: Pick<LogCollector, 'prepared' | 'remove'> | undefined
@@ -433,10 +433,10 @@ export class TaskRunner {
     from: 'starting' | 'healthy',
     signal = this.#stopWanted.signal,
   ): Promise<HealthResult | undefined> {
-    const { node, clock, probeTroubles } = this.#options
+    const { node, clock, probeErrors } = this.#options
     const check = this.#check
     if (check === undefined) return undefined
-    const watch = { unit, spec: assignedOf(this.task, node).spec, check, clock, probeTroubles, onReach: this.#onReach }
+    const watch = { unit, spec: assignedOf(this.task, node).spec, check, clock, probeErrors, onReach: this.#onReach }
     const onHeldUp = (detail: string): void => this.#reportReason({ code: 'not-ready', detail })
     const onProbe = (detail: string | undefined): void =>
       this.#probed(detail === undefined ? undefined : { code: 'health-check-failing', detail })
@@ -460,7 +460,7 @@ export class TaskRunner {
   }
 
   #watchReadiness(unit: Unit, reason: string | undefined, signal: AbortSignal, onReady?: () => void): Promise<never> {
-    const { node, clock, task, traffic, probeTroubles } = this.#options
+    const { node, clock, task, traffic, probeErrors } = this.#options
     const onProbe = (fault: string | undefined): void => {
       this.#unready = fault
       traffic?.setHealth(task.id, fault === undefined ? 'healthy' : 'unready')
@@ -473,7 +473,7 @@ export class TaskRunner {
         spec: assignedOf(this.task, node).spec,
         check: task.spec.ready ?? {},
         clock,
-        probeTroubles,
+        probeErrors,
         onProbe,
         onReach: this.#onReach,
       },

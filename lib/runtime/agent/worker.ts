@@ -20,7 +20,7 @@ import { GenericPool } from './generic-pool.js'
 import { Observer } from './observer.js'
 import { PayloadVault } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
-import type { ProbeTroubles } from './probe-troubles.js'
+import type { ProbeErrors } from './probe-errors.js'
 import type { Reporter } from './reporter.js'
 import type { LogCollector } from './retained-logs/collector.js'
 import { canContinue, isAsAssigned } from './same-task.js'
@@ -49,7 +49,7 @@ export interface WorkerOptions {
   readonly routes?: TaskRoutes | undefined
   readonly folders?: TaskFolders | undefined
   readonly logs?: LogCollector | undefined
-  readonly probeTroubles?: ProbeTroubles | undefined
+  readonly probeErrors?: ProbeErrors | undefined
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -449,7 +449,7 @@ export class Worker {
       payloads: (task, signal) => this.#gather(task, signal),
       predecessors: () => this.#predecessorsOf(task),
       traffic: this.#options.traffic,
-      probeTroubles: this.#options.probeTroubles,
+      probeErrors: this.#options.probeErrors,
       observer: this.observer,
       generic: this.#generic,
       logs,

@@ -83,9 +83,9 @@ function withoutFailing(endpoints: readonly Endpoint[]): Endpoint[] {
   return endpoints.map((each) => (each.eligible && !used.has(each) ? { ...each, eligible: false } : each))
 }
 
-/** Returns how `present` differs from `told`, and updates `told`. Entries of `compared` missing from `present` are removals. */
+/** Returns how `present` differs from `reported`, and updates `reported`. Entries of `compared` missing from `present` are removals. */
 export function differences(
-  told: Map<string, Endpoint>,
+  reported: Map<string, Endpoint>,
   present: readonly Endpoint[],
   compared: ReadonlyMap<string, Endpoint>,
 ): EndpointChange[] {
@@ -93,14 +93,14 @@ export function differences(
   const gone = new Map(compared)
   for (const next of present) {
     const key = endpointKey(next.node, next.task)
-    const prev = told.get(key)
+    const prev = reported.get(key)
     gone.delete(key)
     if (prev !== undefined && isSame(prev, next)) continue
-    told.set(key, next)
+    reported.set(key, next)
     changes.push({ prev, next })
   }
   for (const [key, prev] of gone) {
-    told.delete(key)
+    reported.delete(key)
     changes.push({ prev, next: undefined })
   }
   return changes

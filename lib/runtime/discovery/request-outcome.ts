@@ -17,10 +17,10 @@ const grpcErrors: ReadonlySet<number | undefined> = new Set([2, 4, 12, 13, 14, 1
  * A client that leaves sooner has changed its mind. One that waited this long has given up on the task. Without this rule, a version
  * that hangs would be promoted, because clients give up long before the proxy answers 504.
  */
-const patienceMs = 5_000
+const waitMaxMs = 5_000
 
 /** `abandoned` says nothing about the task. */
 export function classifyOutcome({ status, isBrokenOff, grpcStatus, durationMs = 0 }: Outcome): 'served' | 'failed' | 'abandoned' {
-  if (status === 499 && durationMs < patienceMs) return 'abandoned'
+  if (status === 499 && durationMs < waitMaxMs) return 'abandoned'
   return status >= 499 || isBrokenOff || grpcErrors.has(grpcStatus) ? 'failed' : 'served'
 }

@@ -56,12 +56,12 @@ t.test('every acknowledged batch survives kill -9 of the writer, synced or not',
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   t.teardown(() => writer.kill('SIGKILL'))
-  let told = ''
+  let reported = ''
   for await (const chunk of writer.stdout) {
-    told += String(chunk)
-    if (told.split('\n').length > 200) writer.kill('SIGKILL')
+    reported += String(chunk)
+    if (reported.split('\n').length > 200) writer.kill('SIGKILL')
   }
-  const acknowledged = told.split('\n').slice(0, -1).map(Number)
+  const acknowledged = reported.split('\n').slice(0, -1).map(Number)
   const storage = await LevelStorage.open(dir)
   const found = new Set<number>()
   for await (const { key } of storage.range({})) found.add(Buffer.from(key).readUInt32BE())

@@ -10,7 +10,7 @@ import { rateLimitStore } from '../../../lib/frontends/adapters/express-rate-lim
 import { sessionStore } from '../../../lib/frontends/adapters/express-session.js'
 import { createAdapter } from '../../../lib/frontends/adapters/socket-io/index.js'
 import type { Peer, Topics } from '../../../lib/index.js'
-import { patienceMs } from '../../support/eventually.js'
+import { testTimeoutMs } from '../../support/eventually.js'
 import { eventually, startPeer } from '../support.js'
 import { testHeldResponses } from './adapters/held-responses.js'
 import { limitedApp, testOtherUses, testRateLimit } from './adapters/rate-limit.js'
@@ -22,7 +22,7 @@ t.setTimeout(240_000)
 const manager = await startPeer(t, { name: 'm', listen: '127.0.0.1:0' })
 const worker = async (name: string) => await startPeer(t, { name, join: await manager.invite('worker') })
 const members = [manager, await worker('a'), await worker('b')] as const
-const slow = { timeout: 2 * patienceMs }
+const slow = { timeout: 2 * testTimeoutMs }
 
 for (const [at, [name, start]] of Object.entries(sessionApps).entries())
   await t.test(`${name} shares, renews and ends sessions`, slow, (t) => testSessions(t, members, start, `sessions-${at}/`))
@@ -63,7 +63,7 @@ await t.test('questions of socket.io that outlast an outage include the forgotte
     subscribe: (topic, o) => manager.subscribe(topic, o),
     broadcast: (...message) => outage.then(() => manager.broadcast(...message)),
   }
-  const options = { prefix: 'outage/', silenceMs: 2_000, deadlineMs: patienceMs }
+  const options = { prefix: 'outage/', silenceMs: 2_000, deadlineMs: testTimeoutMs }
   const [a] = await Promise.all([socketServer(t, topics, 'a', options), socketServer(t, topics, 'b', options)])
   await a.counts(2)
   const ended = deferred()

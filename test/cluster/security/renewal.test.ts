@@ -182,9 +182,9 @@ t.test(
     const over = new AbortController()
     const old = { name: 'w1', dir: workerDir, logger, signal: over.signal }
     const trying = createPeerOver({ clock: calendar }, old).then((peer) => peer.stop(), String)
-    const isTold = (message: string): boolean =>
+    const isReported = (message: string): boolean =>
       /\(expired\).*a worker joins again on its directory with a join string/.test(message)
-    await eventually('the worker logs why it is refused', async () => messages.some(isTold))
+    await eventually('the worker logs why it is refused', async () => messages.some(isReported))
     over.abort()
     await trying
     const options = { name: 'w2', dir: freshDir(t), join: await one.invite('worker') }

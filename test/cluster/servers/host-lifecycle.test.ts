@@ -41,11 +41,11 @@ t.test('systemd is told of a start that has succeeded or waits for others, and n
   fs.mkdirSync(bin)
   fs.writeFileSync(join(bin, 'systemd-notify'), '#!/bin/sh\necho "$@" >>"$NOTIFY_SOCKET"\n', { mode: 0o755 })
   const under = (name: string) => ({ PATH: `${bin}:${process.env.PATH}`, NOTIFY_SOCKET: join(top, `${name}.told`) })
-  const told = (name: string) => eventually('systemd is told', async () => fs.readFileSync(join(top, `${name}.told`), 'utf8'))
+  const notified = (name: string) => eventually('systemd is told', async () => fs.readFileSync(join(top, `${name}.told`), 'utf8'))
   const founder = up(t, '--dir founder', under('founder'))
   const waiting = up(t, `--dir waiting --expect 3 --join skein://${makeFoundingToken()}@127.0.0.1:1`, under('waiting'))
   const rejected = up(t, '--dir refused --join skein://SKN-1-abc@127.0.0.1:1', under('refused'))
-  t.equal(await told('founder'), '--ready\n')
+  t.equal(await notified('founder'), '--ready\n')
   t.match(await skein('service create --name env --dir founder --detach -- env'), { code: 0 }, 'commands work by then')
   await founder.prints(/bootstrapped a new cluster/)
   const lines = await eventually(
@@ -53,7 +53,7 @@ t.test('systemd is told of a start that has succeeded or waits for others, and n
     async () => /SKEIN_TASK.*/s.exec((await skein('service logs env --dir founder')).text)?.input,
   )
   t.notMatch(lines, 'NOTIFY_SOCKET')
-  t.equal(await told('waiting'), '--ready\n')
+  t.equal(await notified('waiting'), '--ready\n')
   t.notMatch(waiting.text, /is a manager/)
   t.same([(await rejected.ended)[0], fs.existsSync(join(top, 'refused.told'))], [2, false])
 })

@@ -1,7 +1,7 @@
 /** Endpoints on real peers of one process: who sees what, from the first task to the last, and while managers are away. */
 import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
-import { foundCluster } from '../../../lib/frontends/cli/demo/story.js'
+import { foundCluster } from '../../../lib/frontends/cli/demo/scenario.js'
 import { type Endpoint, inlineDriver, type Peer } from '../../../lib/index.js'
 import { everybody, LinkFaults } from '../../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../../lib/peer/index.js'
@@ -24,10 +24,10 @@ t.test(
     const [w1, w2, w3] = workers as [Peer, Peer, Peer]
     const updates = manager.watch({ kinds: ['network'] })[Symbol.asyncIterator]()
     t.equal((await updates.next()).value?.type, 'mark')
-    const told = updates.next()
+    const reported = updates.next()
     await manager.networks.create({ name: 'a' })
     await manager.networks.create({ name: 'b' })
-    t.match((await told).value, { type: 'set', kind: 'network', object: { name: 'a' }, was: undefined })
+    t.match((await reported).value, { type: 'set', kind: 'network', object: { name: 'a' }, was: undefined })
     await updates.return?.()
     t.same(
       (await w1.networks.list()).items.map(({ name }) => name).sort(),

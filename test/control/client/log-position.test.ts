@@ -33,15 +33,16 @@ t.test('lines that the next manager repeats are dropped, and no line is lost', (
   for (let first = 0; first <= 6; first++) {
     for (let second = first; second <= all.length; second++) {
       const position = new LogPosition(request)
-      const told: Line[] = []
+      const reported: Line[] = []
       for (const until of [first, second, all.length]) {
         const { sinceMs = 0 } = position.request()
         const sent = all.slice(0, until).filter(({ at }) => at.getTime() >= sinceMs)
-        told.push(...sent.filter((each) => position.isNew(each)))
+        reported.push(...sent.filter((each) => position.isNew(each)))
       }
       const ofTask = (task: string, lines: readonly Line[]): string[] =>
         lines.filter((each) => each.task === task).map(({ text }) => text)
-      for (const task of ['a', 'c']) t.same(ofTask(task, told), ofTask(task, all), `${task}, broken after ${first} and ${second}`)
+      for (const task of ['a', 'c'])
+        t.same(ofTask(task, reported), ofTask(task, all), `${task}, broken after ${first} and ${second}`)
     }
   }
   t.end()

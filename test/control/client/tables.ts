@@ -54,7 +54,7 @@ export class FakeTables implements ControlCaller {
   listsForMs = 0
   /** Acts like release 0.1.0, which has no paging and cannot filter tasks by a removed service. */
   knowsPages = true
-  #tell: (() => void) | undefined
+  #notify: (() => void) | undefined
 
   readonly call = (async (method: string, params: { ref?: string; service?: string; node?: string; after?: string }) => {
     this.requests.push(method)
@@ -86,7 +86,7 @@ export class FakeTables implements ControlCaller {
     try {
       while (!signal.aborted) {
         await new Promise<void>((resolve) => {
-          this.#tell = resolve
+          this.#notify = resolve
           signal.addEventListener('abort', () => resolve(), { once: true })
         })
         yield { type: 'resync', version: 1 }
@@ -98,7 +98,7 @@ export class FakeTables implements ControlCaller {
 
   /** Lets pending work finish, then advances the clock. */
   async pass(ms: number): Promise<void> {
-    this.#tell?.()
+    this.#notify?.()
     await settled()
     this.clock.advance(ms)
     await settled()

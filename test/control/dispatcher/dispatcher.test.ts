@@ -193,9 +193,9 @@ t.test('a new leader keeps nodes that membership reports alive, and marks down n
     [a, { state: 'alive', accusers: 0, isRefused: false, sinceMs: 0, heardMs: 0 }],
     [b, { state: 'failed', accusers: 3, isRefused: false, sinceMs: 0, heardMs: -5_000 }],
   ])
-  let tell = (): void => {}
+  let notify = (): void => {}
   const observe = (changed: () => void): (() => void) => {
-    tell = changed
+    notify = changed
     return () => {}
   }
   const { dispatcher, states, pass, clock } = await setUp({ member: (node) => members.get(node), observe })
@@ -204,7 +204,7 @@ t.test('a new leader keeps nodes that membership reports alive, and marks down n
   await pass(100)
   t.same(states(), ['ready', 'unknown'])
   members.set(b, { state: 'failed', accusers: 3, isRefused: false, sinceMs: clock.now(), heardMs: -5_000 })
-  tell()
+  notify()
   await pass(2_800)
   t.same(states(), ['ready', 'unknown'])
   await pass(400)
@@ -348,9 +348,9 @@ t.test('a worker receives assignments as they are made, and a second stream ends
   t.match((await second.next()).value, { type: 'complete', set: [{}, {}] })
   t.equal((await last).done, true)
   managers.push({ node: 'm2', address: 'm2:1' })
-  const told = second.next()
+  const reported = second.next()
   await submit({ op: 'node.update', id: b, address: 'moved:1' })
-  t.match((await told).value, { type: 'incremental', set: [], managers: [{}, { node: 'm2' }] })
+  t.match((await reported).value, { type: 'incremental', set: [], managers: [{}, { node: 'm2' }] })
   await dispatcher.stop()
 })
 
@@ -438,8 +438,8 @@ t.test('a report that could not be recorded is not acknowledged, and a verdict i
   await pass(100)
   const noQuorum = new SkeinError('ERR_SKEIN_NO_QUORUM', 'no majority', { voters: 3, reachable: 1 })
   fail(noQuorum)
-  const news = [{ id: 'service00001.1.1', state: 'running', message: '' }] as const
-  await t.rejects(report(a, session, news), noQuorum)
+  const updates = [{ id: 'service00001.1.1', state: 'running', message: '' }] as const
+  await t.rejects(report(a, session, updates), noQuorum)
   await t.rejects(open(b, hello), noQuorum)
   dispatcher.linkDown(a, 'reset')
   dispatcher.linkDown(b, 'reset')

@@ -11,7 +11,7 @@ async function flush(): Promise<void> {
 
 function begun(clock = new ManualClock()) {
   const rounds: Deferred<void>[] = []
-  const standing = new LeaderConfirmation({
+  const confirmation = new LeaderConfirmation({
     clock,
     confirm: () => {
       const round = deferred()
@@ -19,30 +19,30 @@ function begun(clock = new ManualClock()) {
       return round.promise
     },
   })
-  standing.begin(1_000)
-  return { clock, rounds, standing }
+  confirmation.begin(1_000)
+  return { clock, rounds, confirmation }
 }
 
 t.test('a confirmation counts from the start of its round, not from the end', async (t) => {
-  const { clock, rounds, standing } = begun()
-  t.equal(standing.agoMs(), undefined, 'not before the first')
+  const { clock, rounds, confirmation } = begun()
+  t.equal(confirmation.agoMs(), undefined, 'not before the first')
   clock.advance(900)
   rounds[0]?.resolve()
   await flush()
-  t.equal(standing.agoMs(), 900)
+  t.equal(confirmation.agoMs(), 900)
   clock.advance(100)
   t.equal(rounds.length, 2)
-  t.equal(standing.agoMs(), 1_000, 'the second is not confirmed yet')
+  t.equal(confirmation.agoMs(), 1_000, 'the second is not confirmed yet')
   clock.advance(50)
   rounds[1]?.resolve()
   await flush()
-  t.equal(standing.agoMs(), 50)
-  standing.end()
+  t.equal(confirmation.agoMs(), 50)
+  confirmation.end()
   t.equal(clock.pending, 0)
 })
 
 t.test('without a quorum the confirmation ages, and rounds are retried one at a time', async (t) => {
-  const { clock, rounds, standing } = begun()
+  const { clock, rounds, confirmation } = begun()
   rounds[0]?.resolve()
   await flush()
   clock.advance(5_000)
@@ -51,18 +51,18 @@ t.test('without a quorum the confirmation ages, and rounds are retried one at a 
   await flush()
   clock.advance(1_000)
   t.equal(rounds.length, 3)
-  t.equal(standing.agoMs(), 6_000)
-  standing.end()
+  t.equal(confirmation.agoMs(), 6_000)
+  confirmation.end()
 })
 
 t.test('a confirmation also ages while the machine is suspended', async (t) => {
   const clock = new SetClock()
-  const { rounds, standing } = begun(clock)
+  const { rounds, confirmation } = begun(clock)
   rounds[0]?.resolve()
   await flush()
   clock.aheadMs = 3_600_000
-  t.equal(standing.agoMs(), 3_600_000)
-  standing.end()
+  t.equal(confirmation.agoMs(), 3_600_000)
+  confirmation.end()
 })
 
 t.test('silence counts from the last reply to a node, or else from the start of the term', async (t) => {

@@ -245,11 +245,11 @@ t.test('held nodes stay held while others return, until the hold expires', async
 })
 
 t.test('a silent session counts towards the brake even while membership reports the node alive', async (t) => {
-  const believed: NodeInput = { heardMs: 0, member: { heardMs: 29_000 } }
+  const presumedAlive: NodeInput = { heardMs: 0, member: { heardMs: 29_000 } }
   const well = Array.from({ length: 4 }, (): NodeInput => ({}))
-  const together = evaluate(30_000, [{ heardMs: 0 }, believed, believed, ...well])
+  const together = evaluate(30_000, [{ heardMs: 0 }, presumedAlive, presumedAlive, ...well])
   t.same(together.held, ['n0000'])
-  const waiting: NodeInput = { ...believed, session: 'expected' }
+  const waiting: NodeInput = { ...presumedAlive, session: 'expected' }
   t.match(evaluate(30_000, [{ heardMs: 0 }, waiting, waiting, ...well]).changes[0], { node: 'n0000', state: 'down' })
 })
 

@@ -25,12 +25,12 @@ t.test('a worker that follows the feed holds exactly the needed payloads, and re
           }
           for (const id of feed.dropped(wanted)) if (!stored.delete(id)) return false
           for (
-            let told = feed.next(wanted, availableBytes, find);
-            told.length > 0;
-            told = feed.next(wanted, availableBytes, find)
+            let sent = feed.next(wanted, availableBytes, find);
+            sent.length > 0;
+            sent = feed.next(wanted, availableBytes, find)
           ) {
-            if (told.reduce((sum, { data }) => sum + (data?.length ?? 0), 0) > availableBytes) return false
-            for (const { id, data, hasMore = false } of told) {
+            if (sent.reduce((sum, { data }) => sum + (data?.length ?? 0), 0) > availableBytes) return false
+            for (const { id, data, hasMore = false } of sent) {
               const storedBytes = (stored.get(id) ?? 0) + (data?.length ?? 0)
               if (hasMore !== storedBytes < (sizes[id] ?? 0) || storedBytes > (sizes[id] ?? 0)) return false
               stored.set(id, storedBytes)

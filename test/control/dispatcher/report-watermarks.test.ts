@@ -39,14 +39,14 @@ t.test('a heartbeat does not overtake a report, or the report that is queued beh
 t.test('heartbeats confirm nothing while the worker may be waiting for its engine', async (t) => {
   const { marks, reached, beat } = registered()
   marks.request('n', 1_000)
-  marks.troubled('n', 0)
+  marks.recordDriverTrouble('n', 0)
   for (let atMs = 1_000; atMs <= 8_000; atMs += 1_000) beat(atMs)
   t.strictSame(reached, [7_000])
 })
 
 t.test("a heartbeat vouches only up to the drivers' last answered ping, and needs no timer for a troubled node", async (t) => {
   const { marks, beat } = registered()
-  marks.troubled('n', 0)
+  marks.recordDriverTrouble('n', 0)
   beat(900)
   marks.beat('n', 1_800, 900, { lagMs: 0, gaps: [] })
   marks.beat('n', 2_700, 900, { lagMs: 600, gaps: [] })

@@ -32,12 +32,12 @@ function surveyOf(size: number) {
   const ids = Array.from({ length: size }, (_, at) => `n${at}`)
   const nodes = new Map(ids.map((id) => [id, { id, name: id, address: `${id}:1`, state: 'ready', version: 1 }]))
   const [closed, older, unlinked, frozen] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
-  const told = new Map<string, DialRequest['own']>()
+  const reported = new Map<string, DialRequest['own']>()
   const counts = { dials: 0, calls: 0, linksOfOlder: 3 }
   const requestDial = async ({ node, targets, own }: DialRequest) => {
     counts.calls++
     counts.dials += targets.length
-    told.set(node, own)
+    reported.set(node, own)
     return targets.map(({ id }) => (closed.has(id) || frozen.has(id) ? { fault: 'no answer' } : {}))
   }
   const survey = new Survey({
@@ -72,7 +72,7 @@ function surveyOf(size: number) {
     }
     return most
   }
-  return { survey, closed, older, unlinked, frozen, told, counts, pass }
+  return { survey, closed, older, unlinked, frozen, reported, counts, pass }
 }
 
 t.test('1,000 nodes are tried within 100 s, and then cost the whole cluster about four dials a second', async (t) => {
@@ -105,17 +105,17 @@ t.test('a worker without trouble dials the managers in every fourth turn, and wh
 })
 
 t.test('a closed node learns so, also through another manager, and a frozen node is not called closed', async (t) => {
-  const { survey, closed, unlinked, frozen, told, pass } = surveyOf(6)
+  const { survey, closed, unlinked, frozen, reported, pass } = surveyOf(6)
   closed.add('n3').add('n4')
   unlinked.add('n4')
   frozen.add('n5')
   await pass(5)
-  t.same(told.get('n4'), { isDiallable: false, except: ['n3', 'n4'] })
+  t.same(reported.get('n4'), { isDiallable: false, except: ['n3', 'n4'] })
   t.same(survey.book.untried(), ['n5'])
   t.same([survey.isClosed('n3:1'), survey.isClosed('n5:1')], [true, false])
   closed.clear()
   await pass(11)
-  t.same(told.get('n4'), { isDiallable: true, except: [] })
+  t.same(reported.get('n4'), { isDiallable: true, except: [] })
 })
 
 t.test('a refused role change blames the port only if the node does not lag', async (t) => {

@@ -29,7 +29,7 @@ type Event =
   /** Only every nth task makes progress for a while. */
   | { readonly type: 'slow'; readonly every: number }
 
-interface Wish {
+interface DesiredService {
   readonly replicas: number
   readonly cpus: number
   readonly zone: string | undefined
@@ -40,7 +40,7 @@ interface Wish {
 
 const zone = fc.constantFrom('a', 'b')
 const maybeZone = fc.option(zone, { nil: undefined })
-const wish: fc.Arbitrary<Wish> = fc.record({
+const desired: fc.Arbitrary<DesiredService> = fc.record({
   replicas: fc.nat(5),
   cpus: fc.constantFrom(0, 0, 1),
   zone: maybeZone,
@@ -70,7 +70,7 @@ const event: fc.Arbitrary<Event> = fc.oneof(
   fc.record({ type: fc.constant('slow' as const), every: fc.integer({ min: 2, max: 3 }) }),
 )
 
-function shapeOf({ replicas, cpus, zone, maxPerNode, delayMs, program }: Wish): ServiceShape {
+function shapeOf({ replicas, cpus, zone, maxPerNode, delayMs, program }: DesiredService): ServiceShape {
   return {
     replicas,
     task: { command: [`v${program}`], ...(cpus > 0 && { resources: { reserve: { cpus } } }) },
@@ -80,9 +80,9 @@ function shapeOf({ replicas, cpus, zone, maxPerNode, delayMs, program }: Wish): 
 }
 
 /** Applies events to a cluster and checks the invariants at every step. */
-class Story {
+class Scenario {
   readonly cluster: BenchCluster
-  readonly wishes = new Map<string, Wish>()
+  readonly desiredServices = new Map<string, DesiredService>()
   #nodes = 0
   /** From level 3, a slot prepares a successor beside its running task, and a failed update is paused or rolled back. */
   readonly #hasRollouts: boolean
@@ -96,9 +96,9 @@ class Story {
     this.cluster.node(`n${String.fromCharCode(97 + this.#nodes++)}`, { cpus, labels: { zone } })
   }
 
-  addService(wish: Wish): void {
-    const id = this.cluster.service(`s${String.fromCharCode(97 + this.wishes.size)}`, shapeOf(wish))
-    this.wishes.set(id, wish)
+  addService(desired: DesiredService): void {
+    const id = this.cluster.service(`s${String.fromCharCode(97 + this.desiredServices.size)}`, shapeOf(desired))
+    this.desiredServices.set(id, desired)
   }
 
   happens(event: Event): void {
@@ -138,7 +138,7 @@ class Story {
         this.#change(service, { replicas: event.replicas })
         break
       case 'reprogram':
-        this.#change(service, { program: (this.wishes.get(service ?? '')?.program ?? 0) + 1 })
+        this.#change(service, { program: (this.desiredServices.get(service ?? '')?.program ?? 0) + 1 })
         break
       case 'replace':
         this.#change(service, { zone: event.zone })
@@ -160,18 +160,18 @@ class Story {
     this.pass()
   }
 
-  #change(service: string | undefined, change: Partial<Wish>): void {
-    const wish = service === undefined ? undefined : this.wishes.get(service)
-    if (service === undefined || wish === undefined) return
-    this.wishes.set(service, { ...wish, ...change })
-    this.cluster.update(service, shapeOf({ ...wish, ...change }))
+  #change(service: string | undefined, change: Partial<DesiredService>): void {
+    const desired = service === undefined ? undefined : this.desiredServices.get(service)
+    if (service === undefined || desired === undefined) return
+    this.desiredServices.set(service, { ...desired, ...change })
+    this.cluster.update(service, shapeOf({ ...desired, ...change }))
   }
 
   /** The desired state. After a rollback, the replica count and the zone come from the restored spec. */
-  #wishOf(id: string): Wish {
-    const [wish, service] = [this.wishes.get(id) as Wish, this.cluster.tables.service(id)]
-    if (service?.rollout?.rollback === undefined) return wish
-    return { ...wish, replicas: service.spec.mode?.replicas ?? 0, zone: service.spec.placement?.constraints?.[0]?.at(-1) }
+  #desiredOf(id: string): DesiredService {
+    const [desired, service] = [this.desiredServices.get(id) as DesiredService, this.cluster.tables.service(id)]
+    if (service?.rollout?.rollback === undefined) return desired
+    return { ...desired, replicas: service.spec.mode?.replicas ?? 0, zone: service.spec.placement?.constraints?.[0]?.at(-1) }
   }
 
   #end(index: number, state: 'failed' | 'rejected' | 'complete' | 'shutdown'): void {
@@ -246,7 +246,7 @@ class Story {
           `slot ${slot} has a task that runs, and waits for one on a node that is down`,
         )
       const count = slots.size + this.#pausing(service.id, slots)
-      const replicas = this.#wishOf(service.id).replicas
+      const replicas = this.#desiredOf(service.id).replicas
       const mayHaveMore = this.cluster.nowMs < service.updatedAtMs + provenMs
       assert.ok(count === replicas || (count > replicas && mayHaveMore), `${count} slots, wished for are ${replicas}`)
     }
@@ -262,7 +262,7 @@ class Story {
   }
 
   /** Lets the cluster converge without further faults, advancing time as the planners request. */
-  calmDown(): void {
+  converge(): void {
     const { cluster } = this
     // A version is proven only on a node that responds.
     for (const { id, state } of this.#hasRollouts ? [...cluster.tables.nodes()] : [])
@@ -283,7 +283,7 @@ class Story {
     const { cluster } = this
     const { explanations } = planPlacement(cluster.tables, cluster.nowMs)
     for (const service of cluster.tables.services()) {
-      const { replicas, zone, cpus, maxPerNode } = this.#wishOf(service.id)
+      const { replicas, zone, cpus, maxPerNode } = this.#desiredOf(service.id)
       const { rollout } = service
       const isHeld = rollout !== undefined && !hasEnded(rollout)
       const hasNode = [...cluster.tables.nodes()].some(({ state }) => state === 'ready')
@@ -335,7 +335,7 @@ class Story {
   /** Nodes that have capacity for the present version in place of this task. */
   #nodesFor(replaced: Task): readonly string[] {
     const { tables } = this.cluster
-    const { zone, cpus, maxPerNode } = this.#wishOf(replaced.service)
+    const { zone, cpus, maxPerNode } = this.#desiredOf(replaced.service)
     const open = [...tables.nodes()].filter(({ state, availability, labels }) => {
       return state === 'ready' && availability === 'active' && (zone === undefined || labels.zone === zone)
     })
@@ -358,10 +358,10 @@ class Story {
   /** A service placed now is spread evenly over the nodes that take it. */
   checkSpread(): void {
     const { cluster } = this
-    const fresh: Wish = { replicas: 7, cpus: 0, zone: undefined, maxPerNode: 0, delayMs: 0, program: 1 }
+    const fresh: DesiredService = { replicas: 7, cpus: 0, zone: undefined, maxPerNode: 0, delayMs: 0, program: 1 }
     this.addService(fresh)
-    this.calmDown()
-    const id = [...this.wishes.keys()].at(-1) as string
+    this.converge()
+    const id = [...this.desiredServices.keys()].at(-1) as string
     const open = [...cluster.tables.nodes()].filter(({ state, availability }) => state === 'ready' && availability === 'active')
     if (open.length === 0) return
     const counts = open.map((node) => cluster.running(id).filter((task) => task.node === node.id).length)
@@ -374,15 +374,15 @@ class Story {
 }
 
 t.test('a quarantine that ends without a restart delay starts the next task in the same plan', async (t) => {
-  const story = new Story()
-  story.addNode(1, 'a')
-  story.addNode(1, 'a')
-  story.addService({ replicas: 1, cpus: 0, zone: undefined, maxPerNode: 0, delayMs: 0, program: 1 })
-  story.pass()
-  story.happens({ type: 'down', node: 0 })
-  story.happens({ type: 'down', node: 1 })
-  story.happens({ type: 'end', task: 0, state: 'failed' })
-  t.match([...story.cluster.tables.tasks()].at(-1), { generation: 4, desired: 'running' })
+  const scenario = new Scenario()
+  scenario.addNode(1, 'a')
+  scenario.addNode(1, 'a')
+  scenario.addService({ replicas: 1, cpus: 0, zone: undefined, maxPerNode: 0, delayMs: 0, program: 1 })
+  scenario.pass()
+  scenario.happens({ type: 'down', node: 0 })
+  scenario.happens({ type: 'down', node: 1 })
+  scenario.happens({ type: 'end', task: 0, state: 'failed' })
+  t.match([...scenario.cluster.tables.tasks()].at(-1), { generation: 4, desired: 'running' })
 })
 
 for (const level of [2, ownSoftware.level])
@@ -393,17 +393,17 @@ for (const level of [2, ownSoftware.level])
       fc.assert(
         fc.property(
           fc.array(node, { minLength: 1, maxLength: 4 }),
-          fc.array(wish, { minLength: 1, maxLength: 3 }),
+          fc.array(desired, { minLength: 1, maxLength: 3 }),
           fc.array(event, { maxLength: 30, size: 'max' }),
-          (nodes, wishes, events) => {
-            const story = new Story(level)
-            for (const { cpus, zone } of nodes) story.addNode(cpus, zone)
-            for (const each of wishes) story.addService(each)
-            for (const each of events) story.happens(each)
-            story.calmDown()
-            story.checkConverged()
-            assert.equal(story.pass(), false, 'and stays there')
-            story.checkSpread()
+          (nodes, desiredServices, events) => {
+            const scenario = new Scenario(level)
+            for (const { cpus, zone } of nodes) scenario.addNode(cpus, zone)
+            for (const each of desiredServices) scenario.addService(each)
+            for (const each of events) scenario.happens(each)
+            scenario.converge()
+            scenario.checkConverged()
+            assert.equal(scenario.pass(), false, 'and stays there')
+            scenario.checkSpread()
           },
         ),
         { numRuns: Number(process.env.SKEIN_RUNS ?? 200), ...(!process.env.SKEIN_RUNS && level > 2 && { seed: 25 }) },

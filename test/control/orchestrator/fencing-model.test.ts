@@ -52,7 +52,7 @@ interface Phase {
   readonly passes: 'all' | 'words' | 'nothing'
 }
 
-interface Story {
+interface Scenario {
   readonly afterMs: number
   readonly graceMs: number
   readonly workerRate: number
@@ -70,7 +70,7 @@ const rate = fc.double({ min: 0.99, max: 1.01, noNaN: true })
 const span = (max: number) => fc.integer({ min: 0, max })
 const wayMs = fc.oneof(span(50), span(2_000), span(30_000))
 
-const story: fc.Arbitrary<Story> = fc.record({
+const scenario: fc.Arbitrary<Scenario> = fc.record({
   afterMs: fc.integer({ min: 5_000, max: 60_000 }),
   graceMs: fc.oneof(fc.constant(0), span(15_000)),
   workerRate: rate,
@@ -90,7 +90,7 @@ const story: fc.Arbitrary<Story> = fc.record({
 const stepMs = 100
 
 /** Returns the true times at which the replacement started and the old task stopped. */
-async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
+async function simulate({ afterMs, graceMs, workerRate, leaders, phases }: Scenario) {
   const clock = new ManualClock()
   const workerClock = new DriftingClock(clock, workerRate)
   const task: FencedTask = { id: 'web.1.1', afterMs }
@@ -167,8 +167,8 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
 
 t.test('a replacement never starts before the old task has stopped, and starts eventually', async () => {
   await fc.assert(
-    fc.asyncProperty(story, async (each) => {
-      const { startedAtMs, overAtMs } = await tell(each)
+    fc.asyncProperty(scenario, async (each) => {
+      const { startedAtMs, overAtMs } = await simulate(each)
       assert(overAtMs !== undefined, 'it was stopped')
       assert(overAtMs <= startedAtMs, `over at ${overAtMs}, the next at ${startedAtMs}`)
     }),

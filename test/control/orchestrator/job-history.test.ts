@@ -85,9 +85,9 @@ t.test('a suspended schedule starts nothing, says so once, and makes up for noth
 
 t.test('every time of a schedule is either served or named in one event', async (t) => {
   const steps = fc.array(fc.record({ ms: fc.constantFrom(500, 30_000, 59_000, 60_000, 200_000, 86_400_000), ends: fc.boolean() }))
-  const property = fc.property(steps, fc.constantFrom('skip' as const, 'replace' as const), (story, overlap) => {
+  const property = fc.property(steps, fc.constantFrom('skip' as const, 'replace' as const), (scenario, overlap) => {
     const { cluster, id, events } = withJob(modeOf({ overlap }))
-    for (const { ms, ends } of story) {
+    for (const { ms, ends } of scenario) {
       cluster.after(ms)
       if (ends) cluster.end(id, 'complete')
     }

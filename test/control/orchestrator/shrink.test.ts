@@ -69,7 +69,7 @@ function outlookOf({ tables }: BenchCluster, id: string): ReturnType<typeof prog
   return progressOfService(presentService(tables, service), tasks)
 }
 
-const story = fc.record({
+const scenario = fc.record({
   nodes: fc.integer({ min: 1, max: 3 }),
   good: fc.integer({ min: 1, max: 4 }),
   /** The positions of the slots whose process exits soon after each start. */
@@ -84,7 +84,7 @@ const story = fc.record({
 
 t.test('a scale-down at any moment keeps the slots that run well, and reports no failure', async () => {
   fc.assert(
-    fc.property(story, ({ nodes, good, bad, attemptsMax, delayMs, uptimeMs, scaledAtMs, stepMs }) => {
+    fc.property(scenario, ({ nodes, good, bad, attemptsMax, delayMs, uptimeMs, scaledAtMs, stepMs }) => {
       const cluster = new BenchCluster()
       cluster.nodes(nodes)
       const replicas = good + bad.length
@@ -95,7 +95,7 @@ t.test('a scale-down at any moment keeps the slots that run well, and reports no
       cluster.settle()
       const beganMs = cluster.nowMs
       let isScaled = false
-      for (let calmSteps = 0; calmSteps < 3; ) {
+      for (let idleSteps = 0; idleSteps < 3; ) {
         if (!isScaled && cluster.nowMs >= beganMs + scaledAtMs) {
           cluster.update(web, { replicas: goodSlots.length, restart })
           const again = newTry(cluster.tables, web)
@@ -108,7 +108,7 @@ t.test('a scale-down at any moment keeps the slots that run well, and reports no
           if (isBad(task.slot) && cluster.nowMs >= task.observedAtMs + uptimeMs) cluster.observe(task, 'failed')
         if (isScaled) assert.equal(outlookOf(cluster, web).exhausted, undefined)
         cluster.nowMs += stepMs
-        calmSteps = isScaled && outlookOf(cluster, web).isReached ? calmSteps + 1 : 0
+        idleSteps = isScaled && outlookOf(cluster, web).isReached ? idleSteps + 1 : 0
         assert.ok(cluster.nowMs < beganMs + scaledAtMs + 20_000, 'it comes to its end')
       }
       assert.deepEqual(slots(cluster.running(web)), goodSlots)

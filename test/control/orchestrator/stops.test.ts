@@ -10,7 +10,7 @@ import {
   waitsFor,
 } from '../../../lib/control/orchestrator/index.js'
 import { evaluateStops } from '../../../lib/control/orchestrator/stops/evaluate-stops.js'
-import { Standings } from '../../../lib/control/orchestrator/stops/standing.js'
+import { TaskRanking } from '../../../lib/control/orchestrator/stops/task-ranking.js'
 import { hasLostItsSlot } from '../../../lib/features/volumes/slots/volume-use.js'
 import { instantReports } from '../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../lib/model/tasks/task.js'
@@ -62,7 +62,7 @@ t.test('the judge lets the least missed tasks go, and keeps the last that works'
   ] as const) {
     const sim = unready(simWith(shape), ...out)
     const candidates = requested.map((slot) => taskIn(sim, slot))
-    const decision = evaluateStops(new Standings(sim.tables, sim.web, sim.nowMs, instantReports), candidates, 'replace')
+    const decision = evaluateStops(new TaskRanking(sim.tables, sim.web, sim.nowMs, instantReports), candidates, 'replace')
     t.same(slotsOf(decision.going), going, JSON.stringify([shape, out, requested]))
     t.equal(decision.reason === undefined, going.length === requested.length)
   }

@@ -1,7 +1,7 @@
 /** A task whose engine is away may be dead, so no other task stops on the strength of it. */
 import t from 'tap'
 import { ReportWatermarks } from '../../../lib/control/dispatcher/report-watermarks.js'
-import { Standings } from '../../../lib/control/orchestrator/stops/standing.js'
+import { TaskRanking } from '../../../lib/control/orchestrator/stops/task-ranking.js'
 import { stopBlockerOf } from '../../../lib/control/orchestrator/volumes/targets.js'
 import { waitsFor } from '../../../lib/control/orchestrator/waiting.js'
 import { type Gap, instantReports } from '../../../lib/model/tasks/reports.js'
@@ -116,7 +116,7 @@ t.test('a new leader knows the tasks of a worker that sends no observations', as
     assumedUntilMs: marks.assumedUntilMs,
     reportedUntilMs: (node: string) => marks.untilMs(node),
   }
-  const works = () => new Standings(sim.tables, sim.web, sim.nowMs, reports).works(task)
+  const works = () => new TaskRanking(sim.tables, sim.web, sim.nowMs, reports).works(task)
   t.equal(works(), 'unknown')
   for (const afterMs of [1_000, 2_000]) marks.beat(task.node ?? '', sim.nowMs + afterMs, 1_000)
   t.equal(works(), 'yes')

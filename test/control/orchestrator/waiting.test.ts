@@ -12,59 +12,59 @@ function lone(shape: ServiceShape) {
   cluster.settle()
   cluster.node('b')
   const first = cluster.running(web)[0] as Task
-  const told = (): string | undefined => {
+  const reported = (): string | undefined => {
     const last = cluster.tasks(web).reduce((newest, task) => (task.generation > newest.generation ? task : newest))
     return waitsFor(cluster.tables, last, cluster.silence, cluster.nowMs)
   }
-  return { cluster, web, node, first, told }
+  return { cluster, web, node, first, reported }
 }
 
 t.test('a task that runs waits for nothing', async (t) => {
-  t.equal(lone({}).told(), undefined)
+  t.equal(lone({}).reported(), undefined)
 })
 
 t.test('a task in a restart delay reports the remaining time', async (t) => {
-  const { cluster, first, told } = lone({ restart: { delayMs: 9_000 } })
+  const { cluster, first, reported } = lone({ restart: { delayMs: 9_000 } })
   cluster.observe(first, 'failed')
   cluster.settle()
-  t.equal(told(), 'waits 9 s after the attempt before it')
+  t.equal(reported(), 'waits 9 s after the attempt before it')
   cluster.nowMs += 4_500
-  t.equal(told(), 'waits 5 s after the attempt before it')
+  t.equal(reported(), 'waits 5 s after the attempt before it')
   cluster.nowMs += 4_500
   cluster.settle()
-  t.equal(told(), undefined)
+  t.equal(reported(), undefined)
 })
 
 t.test('a task reports a predecessor that may still run on an unreachable node', async (t) => {
-  const { cluster, node, first, told } = lone({ task: { command: ['x'], selfFenceAfterMs: 20_000, stopGraceMs: 1_000 } })
+  const { cluster, node, first, reported } = lone({ task: { command: ['x'], selfFenceAfterMs: 20_000, stopGraceMs: 1_000 } })
   let silentMs = 8_000
   cluster.silence = (id) => (id === node ? silentMs : 0)
   cluster.nodeState(node, 'down')
   cluster.settle()
   t.match(
-    told(),
+    reported(),
     new RegExp(`^waits: \\S+\\.1\\.${first.generation} may still run on a and stops itself within 16 s of silence$`),
   )
   silentMs = 30_000
-  t.equal(told(), undefined)
+  t.equal(reported(), undefined)
 })
 
 t.test('a task reports a predecessor that is still stopping', async (t) => {
-  const { cluster, web, first, told } = lone({})
+  const { cluster, web, first, reported } = lone({})
   cluster.update(web, { replicas: 1, task: { command: ['y'] } })
   cluster.plan()
   cluster.obey((task) => task.handle !== first.handle)
   cluster.plan()
-  t.match(told(), /^waits for the one before it to stop, \d\d s at most$/)
+  t.match(reported(), /^waits for the one before it to stop, \d\d s at most$/)
 })
 
 t.test('a delay does not hide that a task waits for its data', async (t) => {
-  const { cluster, web, first, told } = lone({ restart: { delayMs: 9_000 } })
+  const { cluster, web, first, reported } = lone({ restart: { delayMs: 9_000 } })
   cluster.observe(first, 'failed')
   cluster.plan()
   const next = cluster.tasks(web).at(-1) as Task
   cluster.observe(next, 'preparing', 'preparing')
-  t.match(told(), /^waits 9 s/)
+  t.match(reported(), /^waits 9 s/)
   cluster.apply({ op: 'tasks.progress', tasks: [next.handle], message: `waits for its data: it is missing` })
-  t.equal(told(), undefined)
+  t.equal(reported(), undefined)
 })

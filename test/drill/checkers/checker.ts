@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Host } from '../site/host.js'
 import type { HostName } from '../steps.js'
-import { BrokenPromise, type Story, secondsOf, timeOf } from '../story.js'
+import { BrokenPromise, secondsOf, type Transcript, timeOf } from '../transcript.js'
 import { AlertReader } from './alerts.js'
 import { errands, roleOf } from './anomalies.js'
 import { complaintsOf, namesCause, questionsOn } from './candour.js'
@@ -29,20 +29,20 @@ export class DrillChecker {
   /** Since when the clients keep their WebSockets open. Undefined while they replace them. */
   holdsSocketsSinceMs: number | undefined
   readonly #hosts: readonly Host[]
-  readonly #story: Story
+  readonly #transcript: Transcript
   readonly #clients: readonly Client[]
   readonly #closing = new AbortController()
 
-  constructor(hosts: readonly Host[], story: Story) {
+  constructor(hosts: readonly Host[], transcript: Transcript) {
     this.#hosts = hosts
-    this.#story = story
+    this.#transcript = transcript
     this.data = new DataChecker(hosts)
     const witness = {
       ledgers: this.data.ledgers,
       holdsSockets: () => this.holdsSocketsSinceMs !== undefined,
       lostSocket: ({ name }: Door) => this.#checkLostSocket(name),
       failed: (failure: Failure) => this.requests.failed(failure),
-      recovered: (last: Failure) => this.#tellGap(last),
+      recovered: (last: Failure) => this.#recordGap(last),
     }
     this.#clients = hosts.flatMap((host) => errands.map((errand) => new Client(host, errand, witness)))
   }
@@ -80,8 +80,10 @@ export class DrillChecker {
       )
   }
 
-  #tellGap({ errand, door, gapStartMs, endMs, text }: Failure): void {
-    this.#story.tell(`    gap: ${errand} through ${door}, ${secondsOf(endMs - gapStartMs)} from ${timeOf(gapStartMs)}: ${text}`)
+  #recordGap({ errand, door, gapStartMs, endMs, text }: Failure): void {
+    this.#transcript.record(
+      `    gap: ${errand} through ${door}, ${secondsOf(endMs - gapStartMs)} from ${timeOf(gapStartMs)}: ${text}`,
+    )
   }
 
   async #watchEngines(): Promise<void> {
@@ -97,7 +99,7 @@ export class DrillChecker {
         ...before.filter((each) => !now.includes(each)).map((each) => `-${each}`),
         ...now.filter((each) => !before.includes(each)).map((each) => `+${each}`),
       ]
-      if (changes.length > 0) this.#story.tell(`    engines: ${changes.join(', ')}`)
+      if (changes.length > 0) this.#transcript.record(`    engines: ${changes.join(', ')}`)
       before = now
       await this.data.check(running)
     }
@@ -117,14 +119,14 @@ export class DrillChecker {
       if (client === undefined || desk === undefined) continue
       const listed = await this.alerts.read(desk)
       const alerts = typeof listed === 'string' ? [] : listed
-      this.#story.tell([`    ${desk.name}$ skein status`, ...alerts.map(({ text }) => `✖ ${text}`)].join('\n'))
+      this.#transcript.record([`    ${desk.name}$ skein status`, ...alerts.map(({ text }) => `✖ ${text}`)].join('\n'))
       for (const { errand, failure } of this.#clients)
         if (alerts.some((each) => explains(each, { needs: needsOf(errand) }, this.journal.disturbances)))
           explained.add(failure?.gapStartMs)
       for (const args of listed === 'no list' ? questionsOn(client.errand, client.door) : []) {
         if (!isOpen(client)) break
         const complaints = await complaintsOf(desk, args)
-        this.#story.tell(`    ${desk.name}$ skein ${args.join(' ')}\n${complaints.join('\n')}`)
+        this.#transcript.record(`    ${desk.name}$ skein ${args.join(' ')}\n${complaints.join('\n')}`)
         for (const { errand, failure } of this.#clients)
           if (namesCause(complaints, errand, this.journal.disturbances)) explained.add(failure?.gapStartMs)
       }

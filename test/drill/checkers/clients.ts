@@ -5,7 +5,7 @@ import { text as readText } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { WebSocket } from 'ws'
 import type { HostName } from '../steps.js'
-import { BrokenPromise } from '../story.js'
+import { BrokenPromise } from '../transcript.js'
 import type { Errand } from './anomalies.js'
 import type { Ledger } from './ledger.js'
 import type { Failure } from './requests.js'
@@ -13,7 +13,7 @@ import type { Failure } from './requests.js'
 export const shopHost = 'shop.test'
 
 /** Longer than the 5 s for which a proxy waits for a task, so that the proxy's own answer is seen. */
-const patienceMs = 6_000
+const timeoutMs = 6_000
 /** Twelve clients at this pace leave two cores enough time for three hosts. */
 const pauseMs = 250
 
@@ -100,7 +100,7 @@ export class Client {
 
   /** A closed WebSocket is no failure if a new one opens at once, as every deploy closes them. */
   async #ping(): Promise<void> {
-    const signal = AbortSignal.timeout(patienceMs)
+    const signal = AbortSignal.timeout(timeoutMs)
     if (!this.#witness.holdsSockets() && performance.now() - this.#socketSinceMs > visitMs) this.#socket?.close()
     else if (this.#socket?.readyState === WebSocket.CLOSED && this.failure === undefined) this.#witness.lostSocket(this.door)
     try {
@@ -140,7 +140,7 @@ export async function sendHttp(
 ): Promise<ClientResponse> {
   const headers = { host, 'content-type': 'application/json' }
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    request({ host: address, method, path, headers, agent, signal: AbortSignal.timeout(patienceMs) }, resolve)
+    request({ host: address, method, path, headers, agent, signal: AbortSignal.timeout(timeoutMs) }, resolve)
       .on('error', reject)
       .end(method === 'PUT' ? '{"item":"wool"}' : undefined)
   })

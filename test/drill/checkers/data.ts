@@ -1,6 +1,6 @@
 /** The promise of data: nothing acknowledged is lost, the database never runs empty unasked, and it never has two writers. */
 import type { Host } from '../site/host.js'
-import { BrokenPromise } from '../story.js'
+import { BrokenPromise } from '../transcript.js'
 import type { DataOwners } from './anomalies.js'
 import { exec, nameOf, type Placed, runningOn } from './containers.js'
 import { Ledger } from './ledger.js'

@@ -1,7 +1,7 @@
 /** The promise of service: every failed request is charged to one exception, or fails the run. */
 import { failover } from '../exceptions.js'
 import type { HostName } from '../steps.js'
-import { BrokenPromise, secondsOf, timeOf } from '../story.js'
+import { BrokenPromise, secondsOf, timeOf } from '../transcript.js'
 import { type Errand, storeOf } from './anomalies.js'
 import type { Journal } from './journal.js'
 

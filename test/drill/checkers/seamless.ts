@@ -1,6 +1,6 @@
 /** The promise of service where peers keep their tasks: the database loses no connection. The checker's clients watch the rest. */
 import type { Host } from '../site/host.js'
-import { BrokenPromise } from '../story.js'
+import { BrokenPromise } from '../transcript.js'
 import { exec, nameOf, runningOn } from './containers.js'
 import type { Journal } from './journal.js'
 

@@ -1,7 +1,7 @@
 /** Takes the cluster's backup and the database's dump off the hosts. A failed attempt leaves the earlier copy. */
 import { readFileSync } from 'node:fs'
 import type { Output } from '../site/boot.js'
-import { BrokenPromise } from '../story.js'
+import { BrokenPromise } from '../transcript.js'
 import type { Operator } from './operator.js'
 
 export const backupFile = '/srv/shop.backup'

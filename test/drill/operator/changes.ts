@@ -9,7 +9,7 @@ import { canaryHost } from '../images/shop.js'
 import type { Output } from '../site/boot.js'
 import type { Host } from '../site/host.js'
 import { type Change, crowdedReplicas, type Target } from '../steps.js'
-import { BrokenPromise } from '../story.js'
+import { BrokenPromise } from '../transcript.js'
 import { autoscale } from './autoscale.js'
 import { saveCluster, saveDatabase } from './backups.js'
 import { relabelWithDocker } from './docker.js'
@@ -23,7 +23,7 @@ import { hostTenant } from './tenant.js'
 /** What a change needs to know of its step. */
 export interface Scene {
   /** A fault overlaps the change. */
-  readonly isTroubled: boolean
+  readonly hasFault: boolean
   /** A fault of the step destroys a disk. */
   readonly losesDisk: boolean
   /** The step has two actions. */
@@ -103,8 +103,8 @@ export async function deployGood(operator: Operator, next: Shop, scene: Scene, .
 async function conclude(operator: Operator, next: Shop, output: Output, scene: Scene): Promise<FollowUp> {
   operator.adopt(next)
   if (output.code !== 0) return deployAgain(operator)
-  const { quietHosts, isTroubled } = scene
-  const difference = await (isTroubled ? findUnexcused(operator, next) : findDifference(next, quietHosts))
+  const { quietHosts, hasFault } = scene
+  const difference = await (hasFault ? findUnexcused(operator, next) : findDifference(next, quietHosts))
   if (difference !== undefined) throw new BrokenPromise('truth', `the command exited 0, but ${difference}`)
   return undefined
 }
@@ -226,7 +226,7 @@ async function pause(operator: Operator, seconds: number, scene: Scene): Promise
   let output = await operator.deploy(next, ['--detach'])
   const hasBegun = async (): Promise<boolean> => {
     const running = await runningOn(scene.quietHosts)
-    return scene.isTroubled || running.some(({ service, id }) => service === next.names.app && !before.includes(id))
+    return scene.hasFault || running.some(({ service, id }) => service === next.names.app && !before.includes(id))
   }
   if (output.code === 0)
     await operator.waitUntil('a new container runs', async () => ((await hasBegun()) ? undefined : 'none does'))

@@ -2,7 +2,7 @@
 import { failureCode } from '../checkers/commands.js'
 import { runningOn } from '../checkers/containers.js'
 import type { Output } from '../site/boot.js'
-import { BrokenPromise } from '../story.js'
+import { BrokenPromise } from '../transcript.js'
 import type { Operator } from './operator.js'
 
 /** The docker command waits for ever, so it gets the operator's patience. */
@@ -13,10 +13,10 @@ timeout 150 docker --host unix:///run/skein.sock "$@"; code=$?
 kill $server; wait $server || code=1
 exit $code`
 
-async function docker({ desk, story }: Operator, ...args: readonly string[]): Promise<Output> {
-  story.tell(`  ${desk.name}$ docker ${args.join(' ')}`)
+async function docker({ desk, transcript }: Operator, ...args: readonly string[]): Promise<Output> {
+  transcript.record(`  ${desk.name}$ docker ${args.join(' ')}`)
   const output = await desk.run(['sh', '-c', script, 'sh', ...args])
-  story.tell(`    exit ${output.code}${output.code === 0 ? '' : `\n${output.stderr.trim()}`}`)
+  transcript.record(`    exit ${output.code}${output.code === 0 ? '' : `\n${output.stderr.trim()}`}`)
   return output
 }
 

@@ -1,6 +1,6 @@
 /** The operator keeps a way out: manifests for Kubernetes, from the stack as the year has left it. */
 import type { Output } from '../site/boot.js'
-import { BrokenPromise } from '../story.js'
+import { BrokenPromise } from '../transcript.js'
 import type { Operator } from './operator.js'
 
 interface Manifest {

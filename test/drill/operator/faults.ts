@@ -11,21 +11,21 @@ import { restartPeer } from './restarts.js'
 const queueTails = new WeakMap<Host, Promise<unknown>>()
 
 export async function playFault(operator: Operator, fault: Fault, scene: Scene): Promise<void> {
-  const { checker, site, story } = operator
+  const { checker, site, transcript } = operator
   const outage = (): Promise<void> => sleep(('seconds' in fault ? fault.seconds : 0) * 1_000)
   if (fault.kind === 'registry-away') {
     const repaired = checker.journal.disturb('registry', undefined, fault.kind)
     await site.registryOutages.during(outage)
-    story.tell('  the registry is back')
+    transcript.record('  the registry is back')
     return repaired()
   }
   const host = scene.hostOf(fault.host)
   const play = async (): Promise<void> => {
     if (fault.kind === 'restart-peer') return await restartPeer(operator, host, fault.tasks, scene.isOverlapped === true)
     const repaired = checker.journal.disturb('host', host.name, fault.kind)
-    story.tell(`  ${host.name}: ${fault.kind}`)
+    transcript.record(`  ${host.name}: ${fault.kind}`)
     await damageAndRepair(operator, fault.kind, host, outage)
-    story.tell(`  ${host.name} is repaired`)
+    transcript.record(`  ${host.name} is repaired`)
     repaired()
   }
   if (fault.kind === 'cut-cable' || fault.kind === 'fill-disk') return await play()
@@ -50,7 +50,7 @@ async function damageAndRepair(operator: Operator, kind: Loss, host: Host, outag
     case 'cut-cable':
       host.cutCable()
       await outage()
-      return host.mendCable()
+      return host.reconnectCable()
     case 'fill-disk':
       host.disk.fill()
       await outage()

@@ -1,5 +1,5 @@
 /** A line that the app wrote before a step must be found after it. */
-import { BrokenPromise } from '../story.js'
+import { BrokenPromise } from '../transcript.js'
 import type { Operator } from './operator.js'
 
 interface Line {
@@ -30,7 +30,7 @@ export async function recordLine(operator: Operator): Promise<() => Promise<void
     const first = await search(line.text, '--since', line.at, '--head', '1', '--coverage')
     if (first?.some(({ at, notice }) => (notice ? notice !== 'tailed' : at === line.at)) === false)
       throw new BrokenPromise('data', `--head skips the line of ${line.at} without a notice: ${JSON.stringify(first)}`)
-    if (times === 1) return operator.story.tell(`  the logs still have "${line.text}" of ${line.task}`)
+    if (times === 1) return operator.transcript.record(`  the logs still have "${line.text}" of ${line.task}`)
     throw new BrokenPromise('data', `${line.task} wrote "${line.text}" at ${line.at}; a search finds ${JSON.stringify(found)}`)
   }
 }

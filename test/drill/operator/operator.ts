@@ -10,11 +10,11 @@ import type { Output } from '../site/boot.js'
 import type { Host, HostRunOptions } from '../site/host.js'
 import type { Site } from '../site/site.js'
 import type { Version } from '../steps.js'
-import { BrokenPromise, type Story, secondsOf } from '../story.js'
+import { BrokenPromise, secondsOf, type Transcript } from '../transcript.js'
 import { type App, checkOut, type Shop, shopDir } from './shop.js'
 
 /** Covers the longest outage of a second fault and the 45 s after it. Only a cluster that is stuck takes longer. */
-const patienceMs = 150_000
+const timeoutMs = 150_000
 
 /** Only JSON has the reason code of a failure. Nothing else reads the output of these commands. */
 const withReasons = /^(volume|node|rollout|backup|service rollback) /
@@ -22,7 +22,7 @@ const withReasons = /^(volume|node|rollout|backup|service rollback) /
 export class Operator {
   readonly site: Site
   readonly checker: DrillChecker
-  readonly story: Story
+  readonly transcript: Transcript
   /** The host on which commands are typed. Each step chooses one that it leaves alone. */
   desk: Host
   /** What should run. */
@@ -53,11 +53,14 @@ export class Operator {
   readonly #images: ShopImages
   #edits = 0
 
-  constructor(parts: { site: Site; checker: DrillChecker; story: Story; images: ShopImages }, pushedImage: string | undefined) {
+  constructor(
+    parts: { site: Site; checker: DrillChecker; transcript: Transcript; images: ShopImages },
+    pushedImage: string | undefined,
+  ) {
     this.builds = pushedImage === undefined
     this.site = parts.site
     this.checker = parts.checker
-    this.story = parts.story
+    this.transcript = parts.transcript
     this.#images = parts.images
     this.desk = this.site.host('h1')
     const source = pushedImage === undefined ? builtRelease('v0', 'good') : { release: 'v0', image: pushedImage }
@@ -131,10 +134,10 @@ export class Operator {
   /** Runs a command whose exit code the caller checks, and tells its end. Of a failure it tells the last output too. */
   async probe(args: readonly string[], options?: HostRunOptions): Promise<Output> {
     const startMs = performance.now()
-    this.story.tell(`  ${this.desk.name}$ skein ${args.join(' ')}`)
+    this.transcript.record(`  ${this.desk.name}$ skein ${args.join(' ')}`)
     const output = await this.desk.run(['skein', ...args], options)
     const text = output.code === 0 ? '' : `\n${output.stderr.trim().split('\n').slice(-8).join('\n')}`
-    this.story.tell(`    exit ${output.code} after ${secondsOf(performance.now() - startMs)}${text}`)
+    this.transcript.record(`    exit ${output.code} after ${secondsOf(performance.now() - startMs)}${text}`)
     return output
   }
 
@@ -152,17 +155,17 @@ export class Operator {
   async read<T>(...args: readonly string[]): Promise<T | undefined> {
     const timeout = args.includes('--timeout') ? [] : ['--timeout', '10s']
     const { code, stdout, stderr } = await this.desk.run(['skein', ...args, '--format', 'json', ...timeout])
-    if (code !== 0) this.story.tell(`    skein ${args.join(' ')}: exit ${code}: ${(stderr || stdout).trim()}`)
+    if (code !== 0) this.transcript.record(`    skein ${args.join(' ')}: exit ${code}: ${(stderr || stdout).trim()}`)
     return code === 0 ? (JSON.parse(stdout) as T) : undefined
   }
 
   /** Waits until `findBlocker` finds none. */
   async waitUntil(what: string, findBlocker: () => Promise<string | undefined> | string | undefined): Promise<void> {
-    const untilMs = performance.now() + patienceMs
+    const untilMs = performance.now() + timeoutMs
     for (let blocker = await findBlocker(); blocker !== undefined; blocker = await findBlocker()) {
       if (performance.now() > untilMs) {
-        this.story.tell(`    ${this.desk.name}$ skein doctor\n${(await complaintsOf(this.desk, ['doctor'])).join('\n')}`)
-        throw new BrokenPromise('rest', `waited ${secondsOf(patienceMs)} in vain until ${what}: ${blocker}`)
+        this.transcript.record(`    ${this.desk.name}$ skein doctor\n${(await complaintsOf(this.desk, ['doctor'])).join('\n')}`)
+        throw new BrokenPromise('rest', `waited ${secondsOf(timeoutMs)} in vain until ${what}: ${blocker}`)
       }
       await sleep(1_000)
     }

@@ -13,7 +13,7 @@ export async function rejoin(operator: Operator, host: Host): Promise<void> {
     const { lastOutput } = host.peer
     const [command] = commandsIn(lastOutput, 'node rm')
     if (command !== undefined) {
-      operator.story.tell(`    ${host.name} says: ${lastOutput}`)
+      operator.transcript.record(`    ${host.name} says: ${lastOutput}`)
       await host.peer.stop()
       joined ??= operator.checker.journal.disturb('removal', host.name)
       await operator.skein(command)
@@ -70,7 +70,7 @@ export async function waitForData(operator: Operator, errand: Stored): Promise<v
         (args) => args.includes('--empty') === isLost && args.includes('shop_db-data') === (service === 'db'),
       )
     if (command === undefined) return advice
-    operator.story.tell(`    skein says: ${advice.split('\n')[0]}`)
+    operator.transcript.record(`    skein says: ${advice.split('\n')[0]}`)
     if (isLost && service === 'db') data.acceptEmptyDatabase()
     // Where skein cannot know the node, the operator does.
     isAdvised = (await operator.skein(command.map((word) => (word === 'NODE' ? (data.owners[errand] ?? word) : word)))).code === 0

@@ -1,7 +1,7 @@
 /** Founds the cluster, and plays the two steps that replace every peer. Each follows its page of the manual. */
 import { rmSync, writeFileSync } from 'node:fs'
 import { type Host, peerDir } from '../site/host.js'
-import { BrokenPromise } from '../story.js'
+import { BrokenPromise } from '../transcript.js'
 import { backupFile, saveCluster, withPassphrase } from './backups.js'
 import type { Operator } from './operator.js'
 import { waitForData } from './remedies.js'
@@ -24,7 +24,7 @@ const previousLevel = 4
 
 /** docs/guides/upgrade.md. Release 0.4.0 waits 30 s for a WebSocket when it stops, so each stop counts as the loss of a host. */
 export async function upgrade(operator: Operator): Promise<void> {
-  const { checker, site, story } = operator
+  const { checker, site, transcript } = operator
   await saveCluster(operator)
   const { hosts } = site
   const constraint = `node.name==${checker.data.owners.cart}`
@@ -32,11 +32,11 @@ export async function upgrade(operator: Operator): Promise<void> {
   for (const host of hosts) {
     operator.desk = hosts.find((each) => each !== host) ?? host
     const repaired = checker.journal.disturb('host', host.name)
-    story.tell(`  ${host.name}: the old peer stops`)
+    transcript.record(`  ${host.name}: the old peer stops`)
     await host.peer.stop()
     host.release = 'current'
     host.peer.start()
-    story.tell(`  ${host.name}: the new peer starts`)
+    transcript.record(`  ${host.name}: the new peer starts`)
     repaired()
     await operator.waitForCluster()
     await operator.waitUntil('the shop answers', () => checker.findUnserved())

@@ -43,31 +43,31 @@ async function excused({ checker }: Operator, host: Host, work: () => Promise<vo
 
 async function seamlessly(operator: Operator, work: () => Promise<void>): Promise<void> {
   const { checker, site } = operator
-  const untilCalm = (): Promise<void> =>
+  const untilSettled = (): Promise<void> =>
     operator.waitUntil(
       'the shop is calm',
       async () => checker.findUnserved() ?? (await findDifference(operator.shop, site.hosts)),
     )
-  await untilCalm()
+  await untilSettled()
   checker.journal.declareCalm()
   checker.holdsSocketsSinceMs = performance.now()
   await checkSeamless(site.hosts, checker.journal, async () => {
     await work()
     await operator.waitForCluster()
-    await untilCalm()
+    await untilSettled()
   })
 }
 
-async function restart({ story }: Operator, host: Host, keepsTasks = host.keepsTasks): Promise<void> {
-  story.tell(`  ${host.name}: the peer stops and ${host.keepsTasks ? 'keeps' : 'stops'} its tasks`)
+async function restart({ transcript }: Operator, host: Host, keepsTasks = host.keepsTasks): Promise<void> {
+  transcript.record(`  ${host.name}: the peer stops and ${host.keepsTasks ? 'keeps' : 'stops'} its tasks`)
   await host.peer.stop()
   host.keepsTasks = keepsTasks
   host.peer.start()
-  story.tell(`  ${host.name}: the peer starts`)
+  transcript.record(`  ${host.name}: the peer starts`)
 }
 
-async function crash({ story, checker }: Operator, host: Host): Promise<void> {
-  story.tell(`  ${host.name}: the peer is killed`)
+async function crash({ transcript, checker }: Operator, host: Host): Promise<void> {
+  transcript.record(`  ${host.name}: the peer is killed`)
   const repaired = checker.journal.disturb('crash', host.name)
   host.peer.kill()
   await sleep(Number(unit.words('RestartSec')) * 1_000)

@@ -1,7 +1,7 @@
 /** A team gets a namespace and an access key beside the shop. Once any fault is repaired, its isolation is tested, and it leaves. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { BrokenPromise } from '../story.js'
+import { BrokenPromise } from '../transcript.js'
 import type { Operator } from './operator.js'
 
 const teamDir = '/srv/team'

@@ -16,7 +16,7 @@ export async function autoscale(operator: Operator): Promise<void> {
   const { services } = terminal.cluster
   const count = (): number => sim.containers().filter((each) => each.program.role === 'kiosk' && isRunning(each)).length
   const has = (wanted: number, perSecond: number): Promise<void> => {
-    sim.tell(`the kiosk gets ${perSecond} requests a second`)
+    sim.record(`the kiosk gets ${perSecond} requests a second`)
     return operator.until(async () => {
       sim.kiosk = { perSecond, visitedAtMs: perSecond + sim.kiosk.perSecond > 0 ? sim.time.nowMs : sim.kiosk.visitedAtMs }
       if (count() === wanted) return undefined

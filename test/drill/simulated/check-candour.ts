@@ -7,7 +7,7 @@ import { alertOf, explains } from '../checkers/problems.js'
 import { type Server, servers } from './programs.js'
 import type { DrillSimulation } from './simulation.js'
 
-const patienceMs = 10_000
+const timeoutMs = 10_000
 /** After a repair the cause is gone, and skein gets this long to start a container. */
 const reactionMs = 5_000
 
@@ -15,7 +15,7 @@ const reactionMs = 5_000
 export async function watchCandour(sim: DrillSimulation, cluster: Cluster): Promise<never> {
   const { time, checker } = sim
   const { journal, service } = checker
-  const isAway = (role: Server): boolean => time.nowMs - (service.gaps.get(role) ?? time.nowMs) > patienceMs - reactionMs
+  const isAway = (role: Server): boolean => time.nowMs - (service.gaps.get(role) ?? time.nowMs) > timeoutMs - reactionMs
   const isExplained = (role: Server, alerts: readonly Alert[]): boolean => {
     if (alerts.some((each) => explains(each, { needs: [role] }, journal.disturbances))) return true
     const isStarting = sim.containers().some(({ program, state }) => program.role === role && state === 'starting')

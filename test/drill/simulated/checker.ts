@@ -1,7 +1,7 @@
 /** Keeps the first broken promise. The files that begin with `check-` hold the promises, and look at the engines. */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { Journal } from '../checkers/journal.js'
-import type { PromiseName } from '../story.js'
+import type { PromiseName } from '../transcript.js'
 import { DataChecker } from './check-data.js'
 import { ServiceChecker } from './check-service.js'
 import type { Container, Data, Engine } from './engine.js'
@@ -29,7 +29,7 @@ export class SimulationChecker {
   }
 
   breaks(promise: Broken['promise'], text: string): void {
-    this.#sim.tell(`BROKEN ${promise}: ${text}`)
+    this.#sim.record(`BROKEN ${promise}: ${text}`)
     this.broken.resolve({ promise, text })
   }
 

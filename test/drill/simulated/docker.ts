@@ -21,7 +21,7 @@ export async function relabelWithDocker({ sim, terminal }: Operator, service: st
     })
     return JSON.parse(JSON.stringify(response)).json
   }
-  sim.tell(`$ docker service update --container-label-add ${noteLabel}=${label} ${service}`)
+  sim.record(`$ docker service update --container-label-add ${noteLabel}=${label} ${service}`)
   const updated = await terminal.call('service update', async () => {
     const { Version, Spec } = await request('GET', `/services/${service}`)
     Spec.TaskTemplate.ContainerSpec.Labels[noteLabel] = label

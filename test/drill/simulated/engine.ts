@@ -85,7 +85,7 @@ export class Engine {
         content: this.#sim.serial(),
         ...(labels && { labels }),
       })
-      this.#sim.tell(`${this.host}: ${source} is created`)
+      this.#sim.record(`${this.host}: ${source} is created`)
     }
     const container: Container = { ...info, state: 'created', endedWithEngine: false, exit: deferred<number>() }
     this.containers.add(container)
@@ -120,7 +120,7 @@ export class Engine {
   /** Returns false if a container holds the volume. */
   removeVolume(name: string): boolean {
     if ([...this.containers].some(({ source }) => source === name)) return false
-    if (this.data.delete(name)) this.#sim.tell(`${this.host}: ${name} is removed`)
+    if (this.data.delete(name)) this.#sim.record(`${this.host}: ${name} is removed`)
     return true
   }
 
@@ -174,7 +174,7 @@ export class Engine {
     container.state = state
     if (state === 'healthy') this.#sim.healed.push(container)
     const { name, version } = container.program
-    if (message !== undefined) this.#sim.tell(`${this.host}: ${name}.${container.slot} (${version}) ${message}`)
+    if (message !== undefined) this.#sim.record(`${this.host}: ${name}.${container.slot} (${version}) ${message}`)
     this.#sim.checker.check()
   }
 }

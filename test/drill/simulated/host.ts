@@ -48,11 +48,11 @@ export class Host {
     if (this.isFull) return void this.#sim.time.clock.after(restartMs, () => this.startPeer())
     const peer = new Peer(this.#sim, this, this.directory)
     this.peer = peer
-    this.#sim.tell(`${this.name}: the peer starts`)
+    this.#sim.record(`${this.name}: the peer starts`)
     peer.start()
     void peer.failed.promise.then(async (error) => {
       if (this.peer !== peer) return
-      this.#sim.tell(`${this.name}: the peer fails: ${messageOf(error)}`)
+      this.#sim.record(`${this.name}: the peer fails: ${messageOf(error)}`)
       if (!isSkeinError(error, 'ERR_SKEIN_STORAGE')) this.#sim.checker.escaped(error)
       this.#sim.time.clock.after(restartMs, await this.stopPeer('keep-tasks'))
     })
@@ -69,7 +69,7 @@ export class Host {
     }).then(() => {
       if (this.peer === peer) this.peer = undefined
       this.#stopped = undefined
-      this.#sim.tell(`${this.name}: the peer has stopped`)
+      this.#sim.record(`${this.name}: the peer has stopped`)
     })
     await this.#stopped
     return allow

@@ -29,7 +29,7 @@ import type { DrillSimulation } from './simulation.js'
 import type { Outcome } from './terminal.js'
 
 /** The longest wait for anything to converge. */
-const patienceMs = 150_000
+const timeoutMs = 150_000
 const pollIntervalMs = 500
 const attendEveryMs = 3_000
 
@@ -61,7 +61,7 @@ export class Operator {
 
   async play(step: Step): Promise<void> {
     const { action, meanwhile } = step
-    this.sim.tell(`STEP ${formatStep(step)}`)
+    this.sim.record(`STEP ${formatStep(step)}`)
     this.sim.checker.service.open()
     this.sim.checker.journal.action = action.kind
     this.#isOverlapped = meanwhile !== undefined
@@ -141,10 +141,10 @@ export class Operator {
   /** Waits until `unrest` finds nothing. */
   async until(unrest: () => string | undefined | Promise<string | undefined>): Promise<void> {
     const { time, checker } = this.sim
-    for (const endMs = time.nowMs + patienceMs; ; await this.sleep(pollIntervalMs)) {
+    for (const endMs = time.nowMs + timeoutMs; ; await this.sleep(pollIntervalMs)) {
       const message = await unrest()
       if (message === undefined) return
-      if (time.nowMs > endMs) checker.breaks('rest', `after ${patienceMs / 1_000} s, ${message}`)
+      if (time.nowMs > endMs) checker.breaks('rest', `after ${timeoutMs / 1_000} s, ${message}`)
     }
   }
 
@@ -163,13 +163,13 @@ export class Operator {
     if (isRenewal(action)) return await renew(this, action)
     if (!isFault(action)) return await change(this, action)
     const host = this.hostOf('host' in action ? action.host : 'h1')
-    this.sim.tell(`FAULT ${formatAction('host' in action ? { ...action, host: host.name } : action)}`)
+    this.sim.record(`FAULT ${formatAction('host' in action ? { ...action, host: host.name } : action)}`)
     const work = () => inflict(this, action, host)
     if (action.kind === 'registry-away') await this.disturbing(['registry', undefined, action.kind], work)
     else if (action.kind !== 'restart-peer') await this.disturbing(['host', host.name, action.kind], work)
     else if (action.tasks !== 'keep-tasks' || this.#isOverlapped) await this.disturbing(['peer', host.name, action.kind], work)
     else await work()
-    this.sim.tell(`REPAIRED ${action.kind}`)
+    this.sim.record(`REPAIRED ${action.kind}`)
   }
 
   /** The operator knows where the data is, or that it is lost, but acts only when skein asks for that. */
@@ -180,7 +180,7 @@ export class Operator {
     const [, name] = /`skein volume bind (\S+)/.exec(explanation?.text ?? '') ?? []
     const owner = data.ownerOf(role)
     if (name === undefined || owner === undefined) return
-    this.sim.tell(`  | ${explanation?.text}`)
+    this.sim.record(`  | ${explanation?.text}`)
     if (owner.isDestroyed) data.givenUp(role)
     const [, back] = owner.isDestroyed ? [] : (/`skein (volume move \S+ --back)`/.exec(explanation?.text ?? '') ?? [])
     const line = back ?? `volume bind ${name} ${owner.host}${owner.isDestroyed ? ' --empty' : ''}`

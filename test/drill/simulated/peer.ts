@@ -98,7 +98,7 @@ export class Peer {
     const [{ time }, node, caller, clock] = [this.#sim, this.node, this.#caller, this.#clock]
     const logger = this.#sim.loggerOf(this.#host.name)
     this.#agent?.announceShutdown()
-    const deps = { node, caller, clock, random: time.random, logger, deserted: this.#stopping.signal }
+    const deps = { node, caller, clock, random: time.random, logger, quorumGone: this.#stopping.signal }
     await Promise.race([drainForShutdown(deps, 90_000), this.#ended.promise])
   }
 
@@ -195,7 +195,7 @@ export class Peer {
           : { ...sums(id), traffic: { ...noTraffic, requestsPerSecond: this.#sim.requestsPerSecond() } },
     })
     void manager.failed.then(this.failed.resolve)
-    manager.observeLeader((leader) => leader === this.node && this.#sim.tell(`${host.name} leads`))
+    manager.observeLeader((leader) => leader === this.node && this.#sim.record(`${host.name} leads`))
     manager.start()
     this.#unobserve = network.observe(() => this.#membership.check())
     network.open(this.links)

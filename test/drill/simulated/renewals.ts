@@ -37,7 +37,7 @@ export async function restoreCluster(operator: Operator): Promise<void> {
   const repaired = sim.checker.journal.disturb('cluster')
   const allowPeers = await Promise.all(sim.hosts.map((host) => host.stopPeer('stop-tasks')))
   for (const host of sim.hosts) host.directory = undefined
-  sim.tell(`${first.name}: the backup is restored`)
+  sim.record(`${first.name}: the backup is restored`)
   first.directory = await restore(sim, first, backup.bytes, keys)
   operator.hasEarlierVersion = false
   operator.files = backup.files
@@ -63,7 +63,7 @@ export async function joinAgain({ sim }: Operator, host: Host): Promise<boolean>
     return true
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    sim.tell(`${host.name} is not admitted: ${messageOf(error)}`)
+    sim.record(`${host.name} is not admitted: ${messageOf(error)}`)
     return false
   }
 }

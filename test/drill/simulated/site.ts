@@ -80,10 +80,10 @@ export abstract class Site {
     return {
       debug: () => undefined,
       info: () => undefined,
-      warn: (fields, message) => this.tell(describe(fields, message)),
+      warn: (fields, message) => this.record(describe(fields, message)),
       error: (fields, message) =>
         message.startsWith('this manager has no leader') && this.#hadFaultWithin(reportLossEveryMs)
-          ? this.tell(describe(fields, message))
+          ? this.record(describe(fields, message))
           : this.checker.escaped(describe(fields, message)),
     }
   }
@@ -98,7 +98,7 @@ export abstract class Site {
     this.#reachableSinceMs = areAllReachable ? Math.min(this.#reachableSinceMs, this.time.nowMs) : Number.POSITIVE_INFINITY
   }
 
-  tell(message: string): void {
+  record(message: string): void {
     this.story.push(`${(this.time.nowMs / 1_000).toFixed(3).padStart(8)}  ${message}`)
   }
 

@@ -55,7 +55,7 @@ export class Terminal {
     const cluster = Object.assign(clusterOver(this.caller, clock), { async [Symbol.asyncDispose]() {} })
     this.cluster = cluster as unknown as Cluster
     const write = (text: string | Uint8Array): void => {
-      for (const line of String(text).split('\n').filter(Boolean)) sim.tell(`  | ${line}`)
+      for (const line of String(text).split('\n').filter(Boolean)) sim.record(`  | ${line}`)
     }
     const sink = { write, ready: async () => undefined, isTTY: false, columns: undefined, rows: undefined }
     const used = { cwd: '/', env: { SKEIN_CONNECT: 'skein://' }, stdout: sink, stderr: sink, clock, random }
@@ -79,14 +79,14 @@ export class Terminal {
     const finish = (code: number): void => {
       isDone = code === 0
     }
-    sim.tell(`$ skein ${line}`)
+    sim.record(`$ skein ${line}`)
     try {
       add(program, createWithSession(this.#cli, finish), this.#cli)
       await program.parseAsync(args, { from: 'user' })
-      sim.tell(`  ${isDone ? 'done' : 'failed'}`)
+      sim.record(`  ${isDone ? 'done' : 'failed'}`)
       return { isDone }
     } catch (error) {
-      sim.tell(`  failed: ${messageOf(error)}`)
+      sim.record(`  failed: ${messageOf(error)}`)
       if (!(error instanceof SkeinError)) sim.checker.escaped(error)
       return { isDone: false, error }
     }

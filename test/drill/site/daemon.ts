@@ -5,7 +5,7 @@ import { appendFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { signalChildren } from '../../support/processes.js'
-import { timeOf } from '../story.js'
+import { timeOf } from '../transcript.js'
 
 export interface DaemonOptions {
   readonly logFile: string

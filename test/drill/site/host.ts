@@ -102,7 +102,7 @@ export class Host {
     this.#boot?.unplug()
   }
 
-  mendCable(): void {
+  reconnectCable(): void {
     if (--this.#cuts === 0) this.#boot?.plugIn()
   }
 

@@ -81,15 +81,15 @@ t.test('a download that starts over is no progress', async (t) => {
 })
 
 t.test('a digest that may be that of a local build counts only if the registry has it', async (t) => {
-  const holdings = new Map(
+  const nodeImages = new Map(
     Object.entries({ containerd: { id: 'i', digest: 'i' }, podman: { id: 'j', digest: 'k', isUnproven: true }, empty: {} }),
   )
-  t.same(unprovenDigests(new Map([...holdings, ['classic', { id: 'l', digest: 'm' }]])), ['i', 'k'])
+  t.same(unprovenDigests(new Map([...nodeImages, ['classic', { id: 'l', digest: 'm' }]])), ['i', 'k'])
   t.same(
-    [['i'], ['i', 'k']].map((unknown) => isHomemade(withoutDigests(holdings, unknown))),
+    [['i'], ['i', 'k']].map((unknown) => isHomemade(withoutDigests(nodeImages, unknown))),
     [false, true],
   )
-  t.ok(choosePin('x', { type: 'unreachable', why: '' }, holdings)?.localImage, 'without an answer, the engine’s image runs')
+  t.ok(choosePin('x', { type: 'unreachable', why: '' }, nodeImages)?.localImage, 'without an answer, the engine’s image runs')
   t.equal(digestOfTag('nginx', [undefined, 'nginx', `nginx:1@${digest}`, `docker.io/library/nginx:latest@${digest}`]), digest)
   t.equal(digestOfTag('nginx', [`nginx:1@${digest}`]), undefined)
 })

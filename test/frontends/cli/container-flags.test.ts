@@ -12,9 +12,9 @@ async function created(line: string): Promise<ServiceSpec> {
 }
 
 function updated(spec: ServiceSpec, flags: string): ServiceSpec {
-  const surroundings = { cwd: '/', env: {}, fileEnv: {} }
-  const command = addChangeOptions(new Command().exitOverride(), surroundings).parse(flags.split(' '), { from: 'user' })
-  return changeSpec(spec, changesFrom('update', command.opts(), surroundings))
+  const context = { cwd: '/', env: {}, fileEnv: {} }
+  const command = addChangeOptions(new Command().exitOverride(), context).parse(flags.split(' '), { from: 'user' })
+  return changeSpec(spec, changesFrom('update', command.opts(), context))
 }
 
 t.test("run and service create take Docker's flags", async (t) => {

@@ -217,7 +217,7 @@ function fakeCaller(state: FakeState): ControlCaller {
 }
 
 function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { readonly services: PlainServices } {
-  const heard = (method: string, ...args: readonly unknown[]): void => {
+  const recordCall = (method: string, ...args: readonly unknown[]): void => {
     state.calls.push({ method, args })
     const failure = state.failures.get(method)
     if (failure !== undefined) throw failure
@@ -250,7 +250,7 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
       remove: needsPeers,
     },
     async *backup({ passphrase }) {
-      heard('backup', passphrase)
+      recordCall('backup', passphrase)
       yield* state.backup
     },
     services: {
@@ -271,20 +271,20 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
       apply: needsPeers,
       versions: async () => [],
       async create(spec) {
-        heard('services.create', spec)
+        recordCall('services.create', spec)
         return put(fakeService(spec.name, { spec, desired: spec.mode?.replicas ?? 1, running: 0 }))
       },
       async get(ref: string) {
-        heard('services.get', ref)
+        recordCall('services.get', ref)
         return find('service', state.services, ref)
       },
       async list(filter) {
-        heard('services.list', filter)
+        recordCall('services.list', filter)
         const wanted = Object.entries(filter?.labels ?? {})
         return listOf(state.services.filter(({ spec }) => wanted.every(([key, value]) => spec.labels?.[key] === value)))
       },
       async remove(ref: string) {
-        heard('services.remove', ref)
+        recordCall('services.remove', ref)
         const { id } = find('service', state.services, ref)
         state.services = state.services.filter((service) => service.id !== id)
       },
@@ -293,27 +293,27 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
         return put({ ...service, spec: change(service.spec) })
       },
       async replace(ref: string, spec, version) {
-        heard('services.replace', ref, spec, version)
+        recordCall('services.replace', ref, spec, version)
         return put({ ...find('service', state.services, ref), spec, desired: spec.mode?.replicas ?? 1 })
       },
       async scale(ref: string, replicas) {
-        heard('services.scale', ref, replicas)
+        recordCall('services.scale', ref, replicas)
         return put({ ...find('service', state.services, ref), desired: replicas })
       },
       async restart(ref: string) {
-        heard('services.restart', ref)
+        recordCall('services.restart', ref)
         return find('service', state.services, ref)
       },
       converge(ref: string, o) {
-        heard('services.converge', ref, o)
+        recordCall('services.converge', ref, o)
         return state.converge(find('service', state.services, ref).name, o?.signal)
       },
       logs(ref: string, o) {
-        heard('services.logs', ref, o)
+        recordCall('services.logs', ref, o)
         return lines()
       },
       async endpoints(ref: string) {
-        heard('services.endpoints', ref)
+        recordCall('services.endpoints', ref)
         const { id } = find('service', state.services, ref)
         return listOf(state.endpoints.filter(({ service }) => service === id))
       },
@@ -333,97 +333,97 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
       writeArchive: unmeasured,
       addresses: unmeasured,
       async get(ref) {
-        heard('tasks.get', ref)
+        recordCall('tasks.get', ref)
         return find('task', state.tasks, ref)
       },
       async list(filter) {
-        heard('tasks.list', filter)
+        recordCall('tasks.list', filter)
         return listOf(
           state.tasks.filter(({ service, node }) => service === (filter?.service ?? service) && node === (filter?.node ?? node)),
         )
       },
       async why(ref) {
-        heard('tasks.why', ref)
+        recordCall('tasks.why', ref)
         return { task: find('task', state.tasks, ref), ...state.why }
       },
       logs(ref, o) {
-        heard('tasks.logs', ref, o)
+        recordCall('tasks.logs', ref, o)
         return lines()
       },
     },
     tokens: {
       async rotate(role) {
-        heard('tokens.rotate', role)
+        recordCall('tokens.rotate', role)
         return `skein://SKN-1-next-${role}@127.0.0.1:7946`
       },
     },
     certificates: {
       list: async () => ({ items: [], version: 1, stale: false }),
       async renew(host, o) {
-        heard('certificates.renew', host, o?.wait)
+        recordCall('certificates.renew', host, o?.wait)
         return { host, service: 'web', source: 'acme', state: 'valid' }
       },
     },
     ca: {
       async show() {
-        heard('ca.show')
+        recordCall('ca.show')
         return state.authority
       },
       async rotate() {
-        heard('ca.rotate')
+        recordCall('ca.rotate')
         return state.authority
       },
     },
     nodes: {
       async get(ref) {
-        heard('nodes.get', ref)
+        recordCall('nodes.get', ref)
         return find('node', state.nodes, ref)
       },
       async list() {
-        heard('nodes.list')
+        recordCall('nodes.list')
         return listOf(state.nodes)
       },
       checkHosts: async () => [],
       planDrain: async () => [],
       async drain(ref) {
-        heard('nodes.drain', ref)
+        recordCall('nodes.drain', ref)
         return { ...find('node', state.nodes, ref), availability: 'drain' }
       },
       async pause(ref) {
-        heard('nodes.pause', ref)
+        recordCall('nodes.pause', ref)
         return { ...find('node', state.nodes, ref), availability: 'pause' }
       },
       async activate(ref) {
-        heard('nodes.activate', ref)
+        recordCall('nodes.activate', ref)
         return { ...find('node', state.nodes, ref), availability: 'active' }
       },
       async promote(ref) {
-        heard('nodes.promote', ref)
+        recordCall('nodes.promote', ref)
         return { ...find('node', state.nodes, ref), becoming: 'manager' }
       },
       async demote(ref) {
-        heard('nodes.demote', ref)
+        recordCall('nodes.demote', ref)
         return { ...find('node', state.nodes, ref), role: 'worker' }
       },
       async label(ref, labels) {
-        heard('nodes.label', ref, labels)
+        recordCall('nodes.label', ref, labels)
         const retained = Object.entries(labels).filter((entry): entry is [string, string] => entry[1] !== null)
         return { ...find('node', state.nodes, ref), labels: Object.fromEntries(retained) }
       },
       async remove(ref, o) {
-        heard('nodes.remove', ref, o?.force)
+        recordCall('nodes.remove', ref, o?.force)
         find('node', state.nodes, ref)
       },
     },
     secrets: {
       async create({ name, data, labels = {} }) {
-        heard('secrets.create', name, Buffer.from(data).toString(), labels)
+        recordCall('secrets.create', name, Buffer.from(data).toString(), labels)
         const secret = { ...meta(`id-${name}`), name, labels }
         state.secrets = [...state.secrets, secret]
         return secret
       },
       async get(ref) {
-        heard('secrets.get', ref)
+        recordCall('secrets.get', ref)
         return find('secret', state.secrets, ref)
       },
       async matches(ref, data) {
@@ -432,42 +432,42 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
         return created?.args[1] === Buffer.from(data).toString()
       },
       async list(filter) {
-        heard('secrets.list', filter)
+        recordCall('secrets.list', filter)
         return listOf(state.secrets)
       },
       async update(ref, change) {
-        heard('secrets.update', ref, change)
+        recordCall('secrets.update', ref, change)
         return find('secret', state.secrets, ref)
       },
       async remove(ref) {
-        heard('secrets.remove', ref)
+        recordCall('secrets.remove', ref)
         const { id } = find('secret', state.secrets, ref)
         state.secrets = state.secrets.filter((secret) => secret.id !== id)
       },
     },
     configs: {
       async create({ name, data, labels = {} }) {
-        heard('configs.create', name, Buffer.from(data).toString(), labels)
+        recordCall('configs.create', name, Buffer.from(data).toString(), labels)
         const bytes = Buffer.from(data)
         const config = { ...meta(`id-${name}`), name, labels, sizeBytes: bytes.length, data: bytes }
         state.configs = [...state.configs, config]
         return config
       },
       async get(ref) {
-        heard('configs.get', ref)
+        recordCall('configs.get', ref)
         return find('config', state.configs, ref)
       },
       async list(filter) {
-        heard('configs.list', filter)
+        recordCall('configs.list', filter)
         const wanted = Object.entries(filter?.labels ?? {})
         return listOf(state.configs.filter(({ labels }) => wanted.every(([key, value]) => labels[key] === value)))
       },
       async update(ref, change) {
-        heard('configs.update', ref, change)
+        recordCall('configs.update', ref, change)
         return find('config', state.configs, ref)
       },
       async remove(ref) {
-        heard('configs.remove', ref)
+        recordCall('configs.remove', ref)
         const { id } = find('config', state.configs, ref)
         state.configs = state.configs.filter((config) => config.id !== id)
       },
@@ -475,22 +475,22 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
     networks: {
       async setPool() {},
       async create({ name, labels = {} }) {
-        heard('networks.create', name, labels)
+        recordCall('networks.create', name, labels)
         const network = { ...meta(`id-${name}`), name, labels }
         state.networks = [...state.networks, network]
         return network
       },
       async get(ref) {
-        heard('networks.get', ref)
+        recordCall('networks.get', ref)
         return find('network', state.networks, ref)
       },
       async list(filter) {
-        heard('networks.list', filter)
+        recordCall('networks.list', filter)
         const wanted = Object.entries(filter?.labels ?? {})
         return listOf(state.networks.filter(({ labels }) => wanted.every(([key, value]) => labels[key] === value)))
       },
       async remove(ref) {
-        heard('networks.remove', ref)
+        recordCall('networks.remove', ref)
         const { id } = find('network', state.networks, ref)
         state.networks = state.networks.filter((network) => network.id !== id)
       },
@@ -498,20 +498,20 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
     kv: {
       onLost: needsPeers,
       async get(key, o) {
-        heard('kv.get', key, o?.stale)
+        recordCall('kv.get', key, o?.stale)
         return state.kv.get(key)
       },
       async put(key, value, o) {
-        heard('kv.put', key, value, o?.ifVersion)
+        recordCall('kv.put', key, value, o?.ifVersion)
         return 8
       },
       async delete(key) {
-        heard('kv.delete', key)
+        recordCall('kv.delete', key)
       },
       list: (prefix) => ({
         version: Promise.resolve(7),
         async *[Symbol.asyncIterator]() {
-          heard('kv.list', prefix)
+          recordCall('kv.list', prefix)
           for (const [key, entry] of state.kv) if (key.startsWith(prefix)) yield { key, ...entry }
         },
       }),
@@ -529,7 +529,7 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
     events: needsPeers,
     async *watch() {},
     async *follow(goals, o) {
-      heard('follow', goals, o)
+      recordCall('follow', goals, o)
       for (const goal of goals) {
         let progress: Progress = { desired: 0, running: 0, phase: 'converged', slots: [] }
         try {
@@ -547,11 +547,11 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
     webhook: { set: needsPeers, get: needsPeers, test: needsPeers, remove: needsPeers },
     problems: async () => ({ items: state.problems, omitted: 0, stale: state.stale }),
     async clusterStatus() {
-      heard('status')
+      recordCall('status')
       return state.status
     },
     async invite(role) {
-      heard('invite', role)
+      recordCall('invite', role)
       return `skein://${role}-token@127.0.0.1:7946`
     },
   }

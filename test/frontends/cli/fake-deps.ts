@@ -74,9 +74,9 @@ export function fakeDeps(more: Partial<CliDeps> & { readonly tty?: boolean; read
     random: seededRandom(1),
     isTyped: false,
     readStdin: async () => new TextEncoder().encode('from stdin'),
-    onSignal(heard) {
-      listeners.add(heard)
-      return () => void listeners.delete(heard)
+    onSignal(listener) {
+      listeners.add(listener)
+      return () => void listeners.delete(listener)
     },
     async connect(url) {
       urls.push(url)
@@ -99,7 +99,7 @@ export function fakeDeps(more: Partial<CliDeps> & { readonly tty?: boolean; read
     open: () => open,
     signal(signal) {
       signals += 1
-      for (const heard of [...listeners]) heard(signal, signals)
+      for (const listener of [...listeners]) listener(signal, signals)
     },
   } as FakeDeps
 }

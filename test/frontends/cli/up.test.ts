@@ -268,19 +268,19 @@ t.test('the warnings of a peer are printed on stderr', async (t) => {
 })
 
 t.test('a manager logs leader changes, node changes and task failures with timestamps', async (t) => {
-  const told = deferred()
+  const notified = deferred()
   const node = { name: 'w1', role: 'worker', state: 'down', why: 'its process died' } as unknown as Meta
   const { deps, ready } = fakePeer({
     namespace: () => ({
       watch: async function* () {
         yield { type: 'set', kind: 'node', version: 1, object: node, was: { ...node, state: 'ready' } as unknown as Meta }
-        told.resolve()
+        notified.resolve()
       },
     }),
     on: (_, listener) => listener({ leader: 'id-m2', term: 3 }),
   })
   const code = run(deps, 'up')
-  await Promise.all([ready, told.promise])
+  await Promise.all([ready, notified.promise])
   deps.signal('SIGTERM')
   t.equal(await code, 0)
   t.match(deps.err(), /^\d{4}-\d\d-\d\dT\S+Z id-m2 leads \(term 3\)\n\S+Z node w1 is down: its process died$/m)

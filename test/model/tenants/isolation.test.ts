@@ -4,7 +4,7 @@ import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import type { TaskTemplate } from '../../../lib/model/spec/service.js'
 import { specFields } from '../../../lib/model/spec/spec-fields.js'
 import { coversHost, hostOverlap, readPortRange } from '../../../lib/model/tenants/grants.js'
-import { groupsOfNetwork, groupsOfSpec, objectionsToBuild } from '../../../lib/model/tenants/isolation.js'
+import { buildViolations, groupsOfNetwork, groupsOfSpec } from '../../../lib/model/tenants/isolation.js'
 import { checkSettings } from '../../../lib/model/tenants/namespace-settings.js'
 import { guardedIn, type TenantRows } from '../../../lib/model/tenants/tenant.js'
 import { hostPatterns } from '../../../lib/model/traffic/http-route.js'
@@ -56,7 +56,7 @@ t.test('a setting needs the group that its value calls for', async (t) => {
   t.strictSame(groupsOfNetwork({ internal: true, driverOptions: { 'com.docker.network.driver.mtu': '1400' } }), [])
   for (const engine of [{ subnet: '192.0.2.0/24' }, { existing: 'bridge' }, { driverOptions: { name: 'eth0' } }])
     t.strictSame(groupsOfNetwork(engine), ['foreign-networks'])
-  const rejected = (settings: object) => objectionsToBuild({ name: 'shop' }, settings).map(({ path }) => path)
+  const rejected = (settings: object) => buildViolations({ name: 'shop' }, settings).map(({ path }) => path)
   t.strictSame(rejected({ image: 'app', network: 'none', args: { A: 'b' } }), [])
   t.strictSame(rejected({ image: 'app', network: 'host', later: false }), ['network', 'later'])
 })

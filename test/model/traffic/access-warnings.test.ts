@@ -2,7 +2,7 @@ import t from 'tap'
 import type { Route, ServiceSpec } from '../../../lib/index.js'
 import { openPortWarnings } from '../../../lib/model/traffic/open-ports.js'
 import { droppedGuardWarnings } from '../../../lib/model/traffic/route-guards.js'
-import { mistakesProxy } from '../../../lib/model/traffic/untrusted-proxy.js'
+import { treatsProxyAsClient } from '../../../lib/model/traffic/untrusted-proxy.js'
 
 const login = { basicAuth: { secret: 'users' } }
 const specOf = (route: Route, ports: ServiceSpec['ports'] = []): ServiceSpec => ({
@@ -54,5 +54,5 @@ t.test('only a private address that the rules do not name counts as a mistaken p
     [login, '10.0.0.5', false],
   ]
   for (const [route, address, expected] of cases)
-    t.equal(mistakesProxy(route, address), expected, JSON.stringify([route, address]))
+    t.equal(treatsProxyAsClient(route, address), expected, JSON.stringify([route, address]))
 })

@@ -53,7 +53,7 @@ const drops = ({ lane }: Station): Record<string, number> =>
 t.test('a packet arrives with its sender, epoch and payload, and is not readable in transit', async (t) => {
   const { net, a, b } = pair()
   let seen: Uint8Array | undefined
-  net.fate = (_from, _to, bytes) => {
+  net.delivery = (_from, _to, bytes) => {
     seen = bytes
     return [bytes]
   }
@@ -69,7 +69,7 @@ t.test('a packet arrives with its sender, epoch and payload, and is not readable
 t.test('a packet is sealed in the documented format, under the sender’s HKDF-derived key', async (t) => {
   const { net, a } = pair()
   const seen: Uint8Array[] = []
-  net.fate = (_from, _to, bytes) => {
+  net.delivery = (_from, _to, bytes) => {
     seen.push(bytes)
     return []
   }
@@ -86,7 +86,7 @@ t.test('a packet is sealed in the documented format, under the sender’s HKDF-d
 t.test('equal payloads look different each time', async (t) => {
   const { net, a } = pair()
   const bodies = new Set<string>()
-  net.fate = (_from, _to, bytes) => {
+  net.delivery = (_from, _to, bytes) => {
     bodies.add(Buffer.from(bytes.subarray(24)).toString('hex'))
     return []
   }
@@ -98,13 +98,13 @@ t.test('equal payloads look different each time', async (t) => {
 t.test('a replayed packet is dropped and counted, also after it was overtaken', async (t) => {
   const { net, a, b } = pair()
   const taken: Uint8Array[] = []
-  net.fate = (_from, _to, bytes) => {
+  net.delivery = (_from, _to, bytes) => {
     taken.push(bytes)
     return []
   }
   for (let n = 0; n < 10; n++) a.lane.send('b:1', Buffer.from([n]))
   net.deliver()
-  net.fate = () => [...taken].reverse().flatMap((bytes) => [bytes, bytes])
+  net.delivery = () => [...taken].reverse().flatMap((bytes) => [bytes, bytes])
   a.lane.send('b:1', Buffer.from('go'))
   net.deliver()
   t.equal(b.heard.length, 10, 'each once, in any order')
@@ -114,7 +114,7 @@ t.test('a replayed packet is dropped and counted, also after it was overtaken', 
 t.test('packets of a restarted process are accepted, and replays from its previous epoch are not', async (t) => {
   const { net, a, b } = pair()
   let old: Uint8Array | undefined
-  net.fate = (_from, _to, bytes) => {
+  net.delivery = (_from, _to, bytes) => {
     old = bytes
     return [bytes]
   }
@@ -124,7 +124,7 @@ t.test('packets of a restarted process are accepted, and replays from its previo
   await a.lane.close()
   const again = station(net, 'a:1', 'aaaaaaaaaaaa', { epoch: 2 })
   again.lane.send('b:1', Buffer.from('after'))
-  net.fate = (_from, _to, bytes) => [bytes, before]
+  net.delivery = (_from, _to, bytes) => [bytes, before]
   net.deliver()
   t.same(
     b.heard.map(({ epoch, payload }) => [epoch, text(payload)]),
@@ -158,7 +158,7 @@ t.test('a packet is refused the second time under whichever key of the ring, how
   let ring = firstRing
   for (let rotation = 0; rotation < 6; rotation++) {
     const taken: Uint8Array[] = []
-    net.fate = (_from, _to, bytes) => {
+    net.delivery = (_from, _to, bytes) => {
       taken.push(bytes)
       return [bytes]
     }
@@ -166,7 +166,7 @@ t.test('a packet is refused the second time under whichever key of the ring, how
     net.deliver()
     ring = rotateKeyring(ring, Buffer.alloc(32, 10 + rotation), rotation)
     b.ring = ring
-    net.fate = () => taken
+    net.delivery = () => taken
     a.lane.send('b:1', Buffer.from('again'))
     net.deliver()
     t.equal(b.heard.length, rotation + 1)
@@ -177,7 +177,7 @@ t.test('a packet is refused the second time under whichever key of the ring, how
 
 t.test('truncated packets of every length are dropped and counted', async (t) => {
   const { net, a, b } = pair()
-  net.fate = (_from, _to, bytes) => Array.from(bytes, (_byte, length) => bytes.subarray(0, length))
+  net.delivery = (_from, _to, bytes) => Array.from(bytes, (_byte, length) => bytes.subarray(0, length))
   a.lane.send('b:1', Buffer.from('0123456789'))
   net.deliver()
   t.equal(b.heard.length, 0)
@@ -189,7 +189,7 @@ t.test('an oversized packet is dropped unread, and the largest one fits', async 
   a.lane.send('b:1', new Uint8Array(payloadMaxBytes))
   net.deliver()
   t.equal(b.heard[0]?.payload.length, payloadMaxBytes)
-  net.fate = (_from, _to, bytes) => [Buffer.concat([bytes, new Uint8Array(packetMaxBytes + 1 - bytes.length)])]
+  net.delivery = (_from, _to, bytes) => [Buffer.concat([bytes, new Uint8Array(packetMaxBytes + 1 - bytes.length)])]
   a.lane.send('b:1', Buffer.from('x'))
   net.deliver()
   t.same(drops(b), { oversized: 1 })
@@ -211,7 +211,7 @@ t.test('a packet of another key, of another cluster, or of a key this node never
 
 t.test('a packet cannot be passed off as another sender’s, nor sent back to its own', async (t) => {
   const { net, a, b } = pair()
-  net.fate = (_from, _to, bytes) => {
+  net.delivery = (_from, _to, bytes) => {
     const forged = Buffer.from(bytes)
     forged[11] = (forged[11] ?? 0) ^ 1
     return [forged]
@@ -219,7 +219,7 @@ t.test('a packet cannot be passed off as another sender’s, nor sent back to it
   a.lane.send('b:1', Buffer.from('hello'))
   net.deliver()
   t.same(drops(b), { 'bad-seal': 1 })
-  net.fate = (_from, _to, bytes) => [bytes]
+  net.delivery = (_from, _to, bytes) => [bytes]
   a.lane.send('a:1', Buffer.from('mirror'))
   net.deliver()
   t.same(drops(a), { own: 1 })

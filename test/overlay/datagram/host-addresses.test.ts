@@ -76,17 +76,17 @@ t.test('a name’s addresses are tried in turn, and an address is kept while it 
   await tick()
   const next = (): (string | undefined)[] => addresses.map(() => hosts.find('a'))
   t.same(next(), addresses)
-  hosts.heard('10.0.0.9')
+  hosts.recordContact('10.0.0.9')
   t.same(next(), addresses, 'somebody else')
-  hosts.heard('10.0.0.1')
+  hosts.recordContact('10.0.0.1')
   t.same(new Set(next()), new Set(['10.0.0.1']))
   for (time.nowMs = 0; time.nowMs < 60_000; time.nowMs += 10_000) {
-    hosts.heard('10.0.0.1')
+    hosts.recordContact('10.0.0.1')
     t.same(new Set(next()), new Set(['10.0.0.1']))
   }
   for (const nowMs of [80_000, 100_000]) {
     time.nowMs = nowMs
-    hosts.heard('10.0.0.9')
+    hosts.recordContact('10.0.0.9')
   }
   t.same(new Set(next()), new Set(addresses), 'silent for long')
 })
@@ -96,8 +96,8 @@ t.test('a flood of forged senders is not remembered without end', async (t) => {
   hosts.find('a')
   response('a').resolve(['10.0.0.1', '10.0.0.2'])
   await tick()
-  for (let at = 0; at < 20_000; at++) hosts.heard(`10.1.${at >> 8}.${at & 255}`)
-  hosts.heard('10.0.0.2')
+  for (let at = 0; at < 20_000; at++) hosts.recordContact(`10.1.${at >> 8}.${at & 255}`)
+  hosts.recordContact('10.0.0.2')
   t.not(hosts.find('a'), hosts.find('a'), 'each in turn, which works as well')
 })
 
@@ -106,7 +106,7 @@ t.test('where nothing arrives any more every address is tried again', async (t) 
   hosts.find('a')
   response('a').resolve(['2001:db8::1', '10.0.0.1'])
   await tick()
-  hosts.heard('2001:db8::1')
+  hosts.recordContact('2001:db8::1')
   t.equal(hosts.find('a'), hosts.find('a'))
   time.nowMs = 31_000
   t.not(hosts.find('a'), hosts.find('a'))

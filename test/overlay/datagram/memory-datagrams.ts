@@ -2,14 +2,14 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import type { DatagramReader, DatagramSocket } from '../../../lib/overlay/datagram/datagram-socket.js'
 
 /** What the network does with a datagram: the bytes of each copy that arrives. */
-export type Fate = (from: string, to: string, bytes: Uint8Array) => readonly Uint8Array[]
+export type Delivery = (from: string, to: string, bytes: Uint8Array) => readonly Uint8Array[]
 
 /** An in-process network. Datagrams wait until `deliver` is called, so a test controls the order of events. */
 export class MemoryDatagrams {
   readonly #sockets = new Map<string, MemorySocket>()
   #flying: { readonly from: string; readonly to: string; readonly bytes: Uint8Array }[] = []
   /** By default each datagram arrives once, unchanged. */
-  fate: Fate = (_from, _to, bytes) => [bytes]
+  delivery: Delivery = (_from, _to, bytes) => [bytes]
 
   /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
   bind(address: string): DatagramSocket {
@@ -30,7 +30,7 @@ export class MemoryDatagrams {
       const flying = this.#flying
       this.#flying = []
       for (const { from, to, bytes } of flying) {
-        for (const copy of this.fate(from, to, bytes)) {
+        for (const copy of this.delivery(from, to, bytes)) {
           arrived++
           this.#sockets.get(to)?.arrive(from, copy)
         }

@@ -3,10 +3,10 @@ import t from 'tap'
 import { below, pick, type Random, seededRandom } from '../../../lib/base/random.js'
 import { natural } from '../../../lib/base/wire/decode.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { never } from '../../../lib/overlay/gossip/holdings.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
 import type { Delta, Row } from '../../../lib/overlay/gossip/keyspace.js'
 import { decodeGossip, encodeGossip, type GossipMessage, gossipMessageMaxBytes } from '../../../lib/overlay/gossip/messages.js'
+import { never } from '../../../lib/overlay/gossip/owner-table.js'
 import { responsesMaxBytes } from '../../../lib/overlay/gossip/response-budget.js'
 import { claimedEpochMax } from '../../../lib/overlay/gossip/rights.js'
 import { defaultSpaceTiming, ownerMaxBytes, ownerMaxRows, Space } from '../../../lib/overlay/gossip/space.js'
@@ -181,9 +181,9 @@ t.test('a worker cannot read, write, delete, hide or reset another owner’s row
   ]
   for (const message of forged) {
     const responses = heard(space, 'w1', message)
-    const told = responses.flatMap((response) => (response.type === 'deltas' ? response.deltas : []))
+    const sent = responses.flatMap((response) => (response.type === 'deltas' ? response.deltas : []))
     t.notOk(
-      told.some(({ owner }) => owner !== 'w1'),
+      sent.some(({ owner }) => owner !== 'w1'),
       'no row of others',
     )
   }
@@ -223,8 +223,8 @@ t.test('the highest epochs cannot be claimed, so a retraction can always be enco
     t.ok(space.holds('w1'))
     space.retract('w1')
     t.notOk(space.holds('w1'))
-    const told = space.tick(epoch).flatMap(({ message }) => decodeGossip(encodeGossip(message)))
-    t.ok(told.some((message) => message.type === 'deltas' && message.deltas.some(({ owner }) => owner === 'w1')))
+    const sent = space.tick(epoch).flatMap(({ message }) => decodeGossip(encodeGossip(message)))
+    t.ok(sent.some((message) => message.type === 'deltas' && message.deltas.some(({ owner }) => owner === 'w1')))
   }
 })
 
@@ -357,20 +357,20 @@ t.test('a peer that keeps sending a removed node’s rows is not asked for more'
   behind.write('t', 'own', Uint8Array.of(1))
   converse(space, behind)
   t.ok(space.get('m2', 't', 'own'), 'what is not of them arrives')
-  t.same([...space.holdings()].sort(), ['m2'], 'and nothing of the removed comes back')
-  t.equal([...behind.holdings()].length, 11)
+  t.same([...space.ownersWithRows()].sort(), ['m2'], 'and nothing of the removed comes back')
+  t.equal([...behind.ownersWithRows()].length, 11)
 })
 
 t.test('two holders with conflicting histories of one epoch do not loop', async (t) => {
   const [one, other] = [afterRemovals(0), afterRemovals(0, 'm2')]
-  const tell = (space: Space, delta: Partial<Delta>): void => {
+  const deliver = (space: Space, delta: Partial<Delta>): void => {
     const full: Delta = { owner: 'w1', epoch: 5, from: 0, to: 1, gc: 0, max: 1, reset: false, rows: [], ...delta }
     heard(space, 'w1', { type: 'deltas', scope: 's', deltas: [full], push: true })
   }
   const row = (version: number, size: number): Row => ({ table: 't', key: `${version}`, version, value: new Uint8Array(size) })
-  tell(one, { gc: 1_000, max: 1_000, rows: [row(1, 1)] })
+  deliver(one, { gc: 1_000, max: 1_000, rows: [row(1, 1)] })
   for (let version = 1; version <= 30; version++)
-    tell(other, { from: version - 1, to: version, max: 30, rows: [row(version, 16_000)] })
+    deliver(other, { from: version - 1, to: version, max: 30, rows: [row(version, 16_000)] })
   converse(one, other)
   one.write('t', 'own', Uint8Array.of(1))
   converse(one, other)
@@ -403,8 +403,8 @@ t.test('names as long as they may be do not make a message too long', async (t) 
     for (const response of heard(space, 'm2', { type: 'fingerprint', scope: 's', hash: new Uint8Array(8) }))
       if (response.type === 'digest') for (const { owner } of response.owners) listed.add(owner)
     const nothing = { type: 'digest', scope: 's', range: { of: 'all' }, answer: 'is-answer', owners: [] } as const
-    const told = heard(space, 'm2', nothing)
-    t.equal(told.flatMap((response) => (response.type === 'deltas' ? response.deltas : [])).length, names.length + 1)
+    const sent = heard(space, 'm2', nothing)
+    t.equal(sent.flatMap((response) => (response.type === 'deltas' ? response.deltas : [])).length, names.length + 1)
   }
   t.equal(listed.size, names.length + 1, 'what does not fit into one comparison is listed in another')
 })

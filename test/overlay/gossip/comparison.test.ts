@@ -3,34 +3,34 @@ import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { Comparison, ownersPerDigest } from '../../../lib/overlay/gossip/comparison.js'
-import { Holdings, never } from '../../../lib/overlay/gossip/holdings.js'
 import { encodeGossip, type GossipMessage } from '../../../lib/overlay/gossip/messages.js'
+import { never, OwnerTable } from '../../../lib/overlay/gossip/owner-table.js'
 import { type Part, Rights } from '../../../lib/overlay/gossip/rights.js'
 import { Space } from '../../../lib/overlay/gossip/space.js'
 
 interface Side {
   readonly id: string
-  readonly holdings: Holdings
+  readonly ownerTable: OwnerTable
   readonly comparison: Comparison
 }
 
 function side(id: string, part: Part = 'holder'): Side {
-  const holdings = new Holdings(id, 1)
+  const ownerTable = new OwnerTable(id, 1)
   const rights = new Rights({ self: id, part, accepts: () => true })
-  return { id, holdings, comparison: new Comparison({ scope: 's', holdings, rights, random: seededRandom(1) }) }
+  return { id, ownerTable, comparison: new Comparison({ scope: 's', ownerTable, rights, random: seededRandom(1) }) }
 }
 
 /** Adds rows as if their owner had sent them. */
-function hear({ holdings }: Side, owner: string, rows: number, epoch = 1): void {
-  const keyspace = holdings.get(owner) ?? holdings.open(owner, 0)
+function hear({ ownerTable }: Side, owner: string, rows: number, epoch = 1): void {
+  const keyspace = ownerTable.get(owner) ?? ownerTable.open(owner, 0)
   const { max } = keyspace.summary.epoch === epoch ? keyspace.summary : { max: 0 }
-  const told = Array.from({ length: rows }, (_, at) => max + at + 1).map((version) => ({
+  const sent = Array.from({ length: rows }, (_, at) => max + at + 1).map((version) => ({
     table: 't',
     key: `k${version}`,
     version,
     value: Uint8Array.of(1),
   }))
-  keyspace.apply({ owner, epoch, from: max, to: max + rows, gc: 0, max: max + rows, reset: false, rows: told })
+  keyspace.apply({ owner, epoch, from: max, to: max + rows, gc: 0, max: max + rows, reset: false, rows: sent })
 }
 
 /** All messages of a comparison that `a` starts. Neither side applies the deltas. */
@@ -63,7 +63,7 @@ function respond({ comparison }: Side, from: string, message: GossipMessage): re
 function alike(owners: number): readonly [Side, Side] {
   const both = [side('a'), side('b')] as const
   for (const each of both) {
-    for (const { holdings } of both) if (holdings.own.owner !== each.id) each.holdings.open(holdings.own.owner, 1)
+    for (const { ownerTable } of both) if (ownerTable.own.owner !== each.id) each.ownerTable.open(ownerTable.own.owner, 1)
     for (let owner = 0; owner < owners; owner++) hear(each, `owner${owner}`, 1)
   }
   return both
@@ -88,7 +88,7 @@ t.test('with many owners, a digest lists only the buckets that differ', async (t
   const [a, b] = alike(ownersPerDigest + 100)
   hear(a, 'owner7', 1)
   t.same(compare(a, b), ['fingerprint', 'buckets', 'digest', 'digest', 'deltas'])
-  const [buckets] = b.comparison.onFingerprint('a', a.holdings.fingerprint()) as [GossipMessage & { type: 'buckets' }]
+  const [buckets] = b.comparison.onFingerprint('a', a.ownerTable.fingerprint()) as [GossipMessage & { type: 'buckets' }]
   const [digest] = a.comparison.onBuckets('b', buckets.hashes) as [GossipMessage & { type: 'digest' }]
   t.ok(digest.owners.length < 20, `${digest.owners.length} owners`)
   t.ok(digest.owners.some(({ owner }) => owner === 'owner7'))
@@ -97,7 +97,7 @@ t.test('with many owners, a digest lists only the buckets that differ', async (t
 t.test('a node that joined after an owner’s removal compares equal to nodes that refuse the owner', async (t) => {
   const [a, b] = alike(10)
   hear(a, 'removed', 3)
-  a.holdings.drop('removed', never)
+  a.ownerTable.drop('removed', never)
   t.same(compare(a, b), ['fingerprint'])
   hear(b, 'removed', 3)
   t.not(compare(a, b).length, 1, 'a node that still holds the owner differs')
@@ -107,12 +107,12 @@ t.test('two nodes that hide an owner compare equal, whatever rows of it they hol
   const [a, b] = alike(10)
   hear(a, 'failed', 3)
   t.not(compare(a, b).length, 1)
-  for (const { holdings } of [a, b]) holdings.hide('failed', 0)
+  for (const { ownerTable } of [a, b]) ownerTable.hide('failed', 0)
   t.same(compare(a, b), ['fingerprint'], 'one node never knew the owner')
   hear(b, 'failed', 2)
-  b.holdings.drop('failed', 1)
+  b.ownerTable.drop('failed', 1)
   t.same(compare(a, b), ['fingerprint'], 'one has dropped it')
-  a.holdings.reveal('failed')
+  a.ownerTable.reveal('failed')
   t.not(compare(a, b).length, 1, 'it is back')
 })
 
@@ -120,8 +120,8 @@ t.test('an author opens with a digest of itself and answers only digests', async
   const author = side('a', 'author')
   const other = side('b')
   t.match(author.comparison.opening('b'), { type: 'digest', range: { of: 'listed' }, owners: [{ owner: 'a' }] })
-  t.same(author.comparison.onFingerprint('b', other.holdings.fingerprint()), [])
-  t.same(author.comparison.onBuckets('b', other.holdings.bucketHashes()), [])
+  t.same(author.comparison.onFingerprint('b', other.ownerTable.fingerprint()), [])
+  t.same(author.comparison.onBuckets('b', other.ownerTable.bucketHashes()), [])
 })
 
 t.test('fingerprints are equal exactly where the same is held, in whatever order it came', async (t) => {
@@ -130,12 +130,12 @@ t.test('fingerprints are equal exactly where the same is held, in whatever order
     const holder = side('x')
     for (const { owner, rows, epoch } of values) {
       hear(holder, `o${owner}`, rows, epoch)
-      holder.holdings.fingerprint() // fills the hash cache, which the next update must invalidate
+      holder.ownerTable.fingerprint() // fills the hash cache, which the next update must invalidate
     }
     return holder
   }
-  const standing = ({ holdings }: Side): string =>
-    [...holdings.summaries({ of: 'all' })]
+  const stateOf = ({ ownerTable }: Side): string =>
+    [...ownerTable.summaries({ of: 'all' })]
       .map((each) => JSON.stringify(each))
       .sort()
       .join(' ')
@@ -146,9 +146,9 @@ t.test('fingerprints are equal exactly where the same is held, in whatever order
         [hold(first), hold(second)],
         [hold(first), hold([...first].sort((a, b) => a.owner - b.owner))],
       ] as const) {
-        const isEqual = Buffer.compare(one.holdings.fingerprint(), other.holdings.fingerprint()) === 0
+        const isEqual = Buffer.compare(one.ownerTable.fingerprint(), other.ownerTable.fingerprint()) === 0
         if (isEqual) equal++
-        if (isEqual !== (standing(one) === standing(other))) throw new Error(`${standing(one)} beside ${standing(other)}`)
+        if (isEqual !== (stateOf(one) === stateOf(other))) throw new Error(`${stateOf(one)} beside ${stateOf(other)}`)
       }
     }),
   )
@@ -199,7 +199,7 @@ function catchUpMs(owners: number, rowsEach: number): number {
   manager.readers(['r1'])
   reader.partners(['m1'])
   let nowMs = 200_000
-  while ([...reader.holdings()].length < owners) {
+  while ([...reader.ownersWithRows()].length < owners) {
     nowMs += 100
     const queue = reader.tick(nowMs).map(({ message }) => ({ to: manager, from: 'r1', message }))
     for (let next = queue.shift(); next !== undefined; next = queue.shift())

@@ -116,7 +116,8 @@ function play(steps: readonly Step[], seed: number): string | undefined {
   const expected = rows.sort().join(' ')
   for (const id of net.nodes.keys()) {
     if (net.visibleState(id) !== expected) return `${id} shows ${net.visibleState(id)}, the owners wrote ${expected}`
-    if (net.told(id) !== expected) return `${id}'s watchers were told ${net.told(id)}, the owners wrote ${expected}`
+    if (net.seenByWatchers(id) !== expected)
+      return `${id}'s watchers were told ${net.seenByWatchers(id)}, the owners wrote ${expected}`
   }
   return undefined
 }

@@ -116,16 +116,16 @@ t.test('local updates go first, and relayed updates stay within the flush budget
     space.receive('m2', { type: 'deltas', scope: 's', deltas: [delta], push: true })
   }
   space.write('table', 'own', Buffer.from('x'))
-  const told = new Set<string>()
+  const sent = new Set<string>()
   for (let flush = 1; flush <= 60; flush++) {
     // Between two comparisons only updates are sent.
     const deltas = space.tick(flush).flatMap(({ message }) => (message.type === 'deltas' ? message.deltas : []))
     if (flush === 1) t.equal(deltas[0]?.owner, 'm1', 'before twenty that were there earlier')
     const bytes = deltas.flatMap(({ rows }) => rows).reduce((sum, { value }) => sum + (value?.length ?? 0), 0)
     t.ok(bytes <= 112 * 1024, `${bytes} bytes`)
-    for (const { owner } of deltas) told.add(owner)
+    for (const { owner } of deltas) sent.add(owner)
   }
-  t.same([...told].sort(), ['m1', ...writers].sort(), 'and everybody’s has its turn')
+  t.same([...sent].sort(), ['m1', ...writers].sort(), 'and everybody’s has its turn')
 })
 
 t.test('100,000 rows are taken in in chunks: no message is over its bound (moby#52661)', async (t) => {

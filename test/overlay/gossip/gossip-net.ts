@@ -135,7 +135,7 @@ export class GossipNet {
   }
 
   /** The state that a node's watchers saw, in the format of `visibleState`. */
-  told(id: string): string {
+  seenByWatchers(id: string): string {
     const rows = [...this.node(id).watched].map(([name, value]) => `${name}=${value}`)
     return rows.sort().join(' ')
   }

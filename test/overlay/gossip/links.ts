@@ -63,13 +63,13 @@ export class Links {
       const from = this.#versions.get(owner) ?? 0
       const max = from + rows
       this.#versions.set(owner, max)
-      const told = Array.from({ length: rows }, (_, at) => ({
+      const sent = Array.from({ length: rows }, (_, at) => ({
         table: 'endpoints',
         key: `service0000a.${at}`,
         version: from + at + 1,
         value: encode(`${max}`.padEnd(70)),
       }))
-      return { owner, epoch: 1, from, to: max, gc: 0, max, reset: false, rows: told }
+      return { owner, epoch: 1, from, to: max, gc: 0, max, reset: false, rows: sent }
     })
     for (const message of deltaMessages(scope, deltas, { push: true }))
       this.#nodes.get(manager)?.receive('m0', encodeGossip(message))

@@ -107,8 +107,8 @@ t.test('a forged address does not stick: its owner says again where it is', asyn
     profile: { version: 900, address: '6.6.6.6:1', lanes: 'both', meta: new Uint8Array(0) },
   }
   for (const index of [0, 3, 8]) {
-    const told = { ...packet(sim.idOf(index), { type: 'gossip' }, [forged as MemberRecord]), from: sim.idOf(1) }
-    sim.command(index, (core, nowMs) => core.receive(nowMs, told, 'datagram'))
+    const sent = { ...packet(sim.idOf(index), { type: 'gossip' }, [forged as MemberRecord]), from: sim.idOf(1) }
+    sim.command(index, (core, nowMs) => core.receive(nowMs, sent, 'datagram'))
   }
   t.equal(sim.core(0).member(sim.idOf(5))?.address, '6.6.6.6:1', 'believed at first')
   sim.run(15_000)
@@ -191,19 +191,19 @@ t.test('unsolicited and excess briefs are ignored', async (t) => {
 
 t.test('pings with a differing digest are not answered with old rumours forever', async (t) => {
   const one = new Lonely(20)
-  const told = (): number => {
+  const sent = (): number => {
     let records = 0
     for (let seq = 0; seq < 100; seq++)
       for (const sent of of(one.receive(3, { type: 'ping', seq, digest: 1 }), 'gossip')) records += sent.records.length
     return records
   }
-  t.equal(told(), 0)
+  t.equal(sent(), 0)
   one.receive(2, { type: 'gossip' }, [{ ...alive(7), incarnation: 2 }])
   one.pass(5_000)
-  t.ok(told() > 0, 'a member that may have missed the last rumours is sent them')
+  t.ok(sent() > 0, 'a member that may have missed the last rumours is sent them')
   // No member answers, so updates continue for a while.
   one.pass(900_000)
-  t.equal(told(), 0)
+  t.equal(sent(), 0)
 })
 
 t.test('packets of members that nobody knows leave nothing behind', async (t) => {
@@ -244,8 +244,8 @@ t.test('all members recover from forged accusations once the forger stops', asyn
           const accusations = [1, 2].map((step) => ({ by: sim.idOf((each + step) % 16), saw: 'refused' }) as const)
           return { ...(sim.core(index).record(sim.idOf(each)) as MemberRecord), state: 'dead', accusations, profile: undefined }
         })
-      const told = { ...packet(sim.idOf(index), { type: 'gossip' }, lies), from: sim.idOf(liar) }
-      sim.command(index, (core, nowMs) => core.receive(nowMs, told, 'link'))
+      const sent = { ...packet(sim.idOf(index), { type: 'gossip' }, lies), from: sim.idOf(liar) }
+      sim.command(index, (core, nowMs) => core.receive(nowMs, sent, 'link'))
     }
     sim.run(1_000)
   }

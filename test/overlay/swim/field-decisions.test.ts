@@ -11,13 +11,13 @@ import {
   SwimCore,
 } from '../../../lib/overlay/swim/index.js'
 import { keepPeace, OverlaySim, pauseRepeatedly } from '../../lab/sim/overlay/index.js'
-import { newsOf, others } from './watching.js'
+import { eventsDuring, others } from './watching.js'
 
 t.test('moby#26946, consul#19965: a member whose datagrams are filtered stays alive, says so, and takes it back', async (t) => {
   const sim = new OverlaySim({ members: 20, seed: 1 })
   sim.filterDatagrams(4)
-  const news = newsOf(sim, () => sim.run(60_000))
-  t.equal(news.filter(({ type }) => type === 'failed').length, 0)
+  const events = eventsDuring(sim, () => sim.run(60_000))
+  t.equal(events.filter(({ type }) => type === 'failed').length, 0)
   t.equal(sim.core(4).hereCount, 20)
   const seen = (index: number) => sim.core(index).member(sim.idOf(4))
   t.ok(others(sim, 4).every((index) => seen(index)?.state === 'alive' && seen(index)?.lanes === 'stream'))
@@ -27,7 +27,7 @@ t.test('moby#26946, consul#19965: a member whose datagrams are filtered stays al
 
 t.test('moby#26946: where no datagram passes at all, members watch over links and a death is still found', async (t) => {
   const sim = new OverlaySim({ members: 30, seed: 2, swim: { lanes: 'stream' } })
-  const peace = newsOf(sim, () => sim.run(30_000))
+  const peace = eventsDuring(sim, () => sim.run(30_000))
   t.strictSame(peace, [], 'nobody says anything')
   sim.kill(7)
   const tookMs = sim.runUntil(
@@ -46,8 +46,8 @@ t.test('moby#26946: where no datagram passes at all, members watch over links an
 t.test('consul#5928: a member that receives nothing accuses all others, and none is declared dead', async (t) => {
   const sim = new OverlaySim({ members: 20, seed: 3 })
   for (const index of others(sim, 6)) sim.network.cut(index, 6)
-  const news = newsOf(sim, () => sim.run(60_000))
-  const deaths = news.filter(({ type, observer, subject }) => type === 'failed' && observer !== 6 && subject !== 6)
+  const events = eventsDuring(sim, () => sim.run(60_000))
+  const deaths = events.filter(({ type, observer, subject }) => type === 'failed' && observer !== 6 && subject !== 6)
   t.strictSame(deaths, [], 'nobody else believes it')
   t.ok(sim.core(6).healthScore > 0, 'it knows that it may be the one')
 })
@@ -56,9 +56,9 @@ t.test('consul#1212, serf#269, scylla#5677: a member that reads slowly is not de
   for (const slow of [1, 3]) {
     const sim = new OverlaySim({ members: 20, seed: 4 })
     for (let index = 0; index < slow; index++) sim.slow(index, [20, 100])
-    const news = newsOf(sim, () => sim.run(300_000))
+    const events = eventsDuring(sim, () => sim.run(300_000))
     t.strictSame(
-      news.filter(({ type }) => type === 'failed' || type === 'suspect'),
+      events.filter(({ type }) => type === 'failed' || type === 'suspect'),
       [],
       `${slow} of 20`,
     )
@@ -82,10 +82,10 @@ t.test('overloaded members recover soon once they read 33 packets a second, sinc
       slowDown([20, 40])
       sim.run(withinMs)
       const before = sim.sent.packets
-      const news = newsOf(sim, () => sim.run(30_000))
+      const events = eventsDuring(sim, () => sim.run(30_000))
       const about = `${slow} of ${members}, seed ${seed}`
       t.strictSame(
-        news.filter(({ type }) => type !== 'alive'),
+        events.filter(({ type }) => type !== 'alive'),
         [],
         `${about}: nobody is missed, and who flapped is trusted again`,
       )
@@ -104,7 +104,7 @@ t.test(
       for (let seed = 1; seed <= (members === 20 ? 3 : 1); seed++) {
         const sim = new OverlaySim({ members, seed })
         sim.run(2000)
-        const news = newsOf(sim, () => {
+        const events = eventsDuring(sim, () => {
           for (let round = 0; round < 4; round++) {
             for (let index = 0; index < slow; index++) sim.slow(index, [100, 2000])
             sim.run(25_000)
@@ -114,17 +114,17 @@ t.test(
         })
         const about = `${slow} of ${members}, seed ${seed}`
         t.strictSame(
-          news.filter(({ type }) => type === 'failed'),
+          events.filter(({ type }) => type === 'failed'),
           [],
           about,
         )
         t.strictSame(
-          news.filter(({ type, subject }) => subject >= slow && type !== 'updated'),
+          events.filter(({ type, subject }) => subject >= slow && type !== 'updated'),
           [],
           `${about}: nothing is said of the others`,
         )
         const degraded = new Set(
-          news.filter(({ type, subject }) => type === 'degraded' && subject < slow).map(({ subject }) => subject),
+          events.filter(({ type, subject }) => type === 'degraded' && subject < slow).map(({ subject }) => subject),
         )
         t.equal(degraded.size, slow, `${about}: and each of the slow was missed`)
         t.ok(sim.isConverged, about)
@@ -137,21 +137,21 @@ t.test('permanently overloaded members last for the pause tolerance and get no o
     for (let seed = 1; seed <= 3; seed++) {
       const sim = new OverlaySim({ members: 20, seed })
       sim.run(2000)
-      const news = newsOf(sim, () => {
+      const events = eventsDuring(sim, () => {
         for (let index = 0; index < slow; index++) sim.slow(index, [100, 2000])
         sim.run(sim.options.pauseToleranceMs)
       })
-      const died = (): unknown => news.filter(({ type }) => type === 'failed')
+      const died = (): unknown => events.filter(({ type }) => type === 'failed')
       t.strictSame(died(), [], `${slow} slow, seed ${seed}: while a pause is borne`)
       sim.run(90_000)
       t.ok(
         Array.from({ length: slow }, (_, index) => index).every((index) =>
-          news.some(({ type, subject }) => type === 'failed' && subject === index),
+          events.some(({ type, subject }) => type === 'failed' && subject === index),
         ),
         `${slow} slow, seed ${seed}: and no longer`,
       )
       t.strictSame(
-        news.filter(({ type, subject }) => subject >= slow && type !== 'updated'),
+        events.filter(({ type, subject }) => subject >= slow && type !== 'updated'),
         [],
         `${slow} slow, seed ${seed}: nothing is said of the others`,
       )
@@ -162,14 +162,14 @@ t.test('T10: a member that stalls for two to twenty seconds accuses nobody when 
   for (const pausedMs of [2000, 7000, 20_000]) {
     const sim = new OverlaySim({ members: 12, seed: 5 + pausedMs })
     sim.run(2000)
-    const news = newsOf(sim, () => {
+    const events = eventsDuring(sim, () => {
       sim.pause(2, pausedMs)
       sim.run(pausedMs + 10_000)
     })
-    const accused = news.filter(({ type, observer, subject }) => observer === 2 && subject !== 2 && type !== 'updated')
+    const accused = events.filter(({ type, observer, subject }) => observer === 2 && subject !== 2 && type !== 'updated')
     t.strictSame(accused, [], `after ${pausedMs} ms`)
     t.strictSame(
-      news.filter(({ type }) => type === 'failed'),
+      events.filter(({ type }) => type === 'failed'),
       [],
     )
     t.ok(others(sim, 2).every((index) => sim.core(index).member(sim.idOf(2))?.state === 'alive'))
@@ -235,14 +235,14 @@ t.test('moby#36311: four seconds without any network of one member are over two 
   for (let seed = 1; seed <= 5; seed++) {
     const sim = new OverlaySim({ members: 100, seed })
     sim.run(2000)
-    const news = newsOf(sim, () => {
+    const events = eventsDuring(sim, () => {
       sim.network.split(new Map([[4, 1]]))
       sim.run(4000)
       sim.network.heal()
       sim.run(10_000)
     })
     t.strictSame(
-      news.filter(({ type, observer }) => type === 'failed' && observer !== 4),
+      events.filter(({ type, observer }) => type === 'failed' && observer !== 4),
       [],
       `seed ${seed}`,
     )
@@ -276,25 +276,25 @@ t.test('serf#627: a member whose own network fails accuses nobody, and nobody ho
   for (let seed = 10; seed < 15; seed++) {
     const sim = new OverlaySim({ members: 10, seed })
     sim.run(2000)
-    const news = newsOf(sim, () => {
+    const events = eventsDuring(sim, () => {
       sim.setLocalFault(0, true)
       sim.run(20_000)
       sim.setLocalFault(0, false)
       sim.run(60_000)
     })
     t.strictSame(
-      news.filter(({ subject, type }) => subject !== 0 && type !== 'updated'),
+      events.filter(({ subject, type }) => subject !== 0 && type !== 'updated'),
       [],
       `seed ${seed}: not even suspicion`,
     )
     t.strictSame(
-      news.filter(({ type }) => type === 'failed'),
+      events.filter(({ type }) => type === 'failed'),
       [],
       `seed ${seed}: its machine answers, so it may be paused`,
     )
     t.ok(
       others(sim, 0).every((index) =>
-        news.some(({ type, observer, subject }) => type === 'degraded' && observer === index && subject === 0),
+        events.some(({ type, observer, subject }) => type === 'degraded' && observer === index && subject === 0),
       ),
       `seed ${seed}: all the others missed it`,
     )
@@ -307,12 +307,12 @@ t.test('one firewall that answers "refused" for a living member does not kill it
   sim.network.reject(2, 5)
   sim.network.cut(2, 5)
   sim.network.cut(5, 2)
-  const news = newsOf(sim, () => {
+  const events = eventsDuring(sim, () => {
     sim.command(2, (core, nowMs) => core.evidence(nowMs, sim.idOf(5), 'reset'))
     sim.run(60_000)
   })
   t.strictSame(
-    news.filter(({ type }) => type === 'failed'),
+    events.filter(({ type }) => type === 'failed'),
     [],
   )
 })
@@ -331,7 +331,7 @@ t.test('neo4j#5667: accusations by dead or suspect members do not count', async 
   sim.run(30_000)
   const accused = sim.core(0).record(sim.idOf(6))
   const accusations = [1, 2, 3].map((index) => ({ by: sim.idOf(index), saw: 'refused' }) as const)
-  const news = newsOf(sim, () => {
+  const events = eventsDuring(sim, () => {
     for (const index of others(sim, 6)) {
       const packet = {
         to: sim.idOf(index),
@@ -346,7 +346,7 @@ t.test('neo4j#5667: accusations by dead or suspect members do not count', async 
     sim.run(20_000)
   })
   t.strictSame(
-    news.filter(({ type, subject }) => type === 'failed' && subject === 6),
+    events.filter(({ type, subject }) => type === 'failed' && subject === 6),
     [],
   )
 })

@@ -4,7 +4,7 @@ import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { resolveSwimOptions, SwimCore } from '../../../lib/overlay/swim/index.js'
 import { OverlaySim } from '../../lab/sim/overlay/index.js'
-import { newsOf, others } from './watching.js'
+import { eventsDuring, others } from './watching.js'
 
 t.test(
   'consul#8435, serf#606: a leave reaches all in a second, is told a bounded number of times, and is not a failure',
@@ -12,15 +12,15 @@ t.test(
     const sim = new OverlaySim({ members: 100, seed: 13 })
     sim.run(2000)
     const before = sim.sent.packets
-    const news = newsOf(sim, () => {
+    const events = eventsDuring(sim, () => {
       sim.command(3, (core, nowMs) => core.leave(nowMs))
       sim.run(1000)
       t.ok(others(sim, 3).every((index) => sim.core(index).member(sim.idOf(3))?.state === 'left'))
       sim.kill(3)
       sim.run(10_000)
     })
-    t.equal(news.filter(({ type, subject }) => type === 'left' && subject === 3).length, 99)
-    t.equal(news.filter(({ type }) => type === 'failed').length, 0)
+    t.equal(events.filter(({ type, subject }) => type === 'left' && subject === 3).length, 99)
+    t.equal(events.filter(({ type }) => type === 'failed').length, 0)
     t.ok(sim.sent.packets - before < 100 * (11 * 4 + 40), 'no storm')
   },
 )
@@ -112,9 +112,9 @@ t.test('piko#314, consul#21633: the dead stay dead, whoever still remembers them
   sim.kill(4)
   sim.run(25_000)
   sim.network.heal()
-  const news = newsOf(sim, () => sim.run(30_000))
+  const events = eventsDuring(sim, () => sim.run(30_000))
   t.strictSame(
-    news.filter(({ type, subject }) => subject === 4 && (type === 'joined' || type === 'alive')),
+    events.filter(({ type, subject }) => subject === 4 && (type === 'joined' || type === 'alive')),
     [],
     'nobody sees a ghost',
   )
@@ -127,12 +127,12 @@ t.test('a member that was removed for good is refused, whatever it and others sa
     sim.run(2000)
     const gone = sim.idOf(3)
     const isKnownTo = (index: number): boolean => sim.core(index).member(gone) !== undefined
-    const tell = (index: number): void => sim.command(index, (core, nowMs) => core.remove(nowMs, [gone]))
-    const [told, untold] = [
+    const notify = (index: number): void => sim.command(index, (core, nowMs) => core.remove(nowMs, [gone]))
+    const [notified, unnotified] = [
       [0, 1, 2, 4, 5],
       [6, 7],
     ]
-    const rest = [...told, ...untold]
+    const rest = [...notified, ...unnotified]
     const responses = new Set<string>()
     const ghosts = new Set<number>()
     const runWatched = (durationMs: number, refusing: readonly number[]): void => {
@@ -141,21 +141,21 @@ t.test('a member that was removed for good is refused, whatever it and others sa
         return false
       }, durationMs)
     }
-    for (const index of told) tell(index)
-    const news = newsOf(sim, () => {
-      runWatched(30_000, told)
+    for (const index of notified) notify(index)
+    const events = eventsDuring(sim, () => {
+      runWatched(30_000, notified)
       t.ok(
-        untold.every((index) => sim.core(index).member(gone)?.state === 'alive'),
+        unnotified.every((index) => sim.core(index).member(gone)?.state === 'alive'),
         `seed ${seed}: those who were not told still hold it alive, and say so`,
       )
       // The member restarts. A new epoch normally overrides all earlier records.
       sim.restart(3)
-      runWatched(30_000, told)
+      runWatched(30_000, notified)
       t.ok(
-        untold.every((index) => sim.core(index).record(gone)?.epoch === 2),
+        unnotified.every((index) => sim.core(index).record(gone)?.epoch === 2),
         `seed ${seed}: of its new life as well`,
       )
-      for (const index of untold) tell(index)
+      for (const index of unnotified) notify(index)
       runWatched(1000, rest)
       const core = sim.core(3)
       const { receive } = core
@@ -167,7 +167,7 @@ t.test('a member that was removed for good is refused, whatever it and others sa
     })
     t.strictSame([...ghosts], [], `seed ${seed}: it was never back where it is refused`)
     t.strictSame(
-      news.filter(({ type, observer, subject }) => observer !== 3 && subject !== 3 && (type === 'failed' || type === 'joined')),
+      events.filter(({ type, observer, subject }) => observer !== 3 && subject !== 3 && (type === 'failed' || type === 'joined')),
       [],
       `seed ${seed}: and nobody who is left was lost over it`,
     )
@@ -214,13 +214,13 @@ t.test('a laptop that slept for an hour comes back as a new incarnation and accu
   sim.pause(0, 3_600_000)
   sim.run(3_600_000 - 1)
   t.equal(sim.core(1).member(sim.idOf(0))?.state, 'dead')
-  const news = newsOf(sim, () => {
+  const events = eventsDuring(sim, () => {
     sim.run(1)
     sim.command(0, (core, nowMs) => core.woke(nowMs))
     sim.run(10_000)
   })
   t.strictSame(
-    news.filter(({ observer, type }) => observer === 0 && (type === 'failed' || type === 'suspect')),
+    events.filter(({ observer, type }) => observer === 0 && (type === 'failed' || type === 'suspect')),
     [],
   )
   t.ok((sim.core(0).member(sim.idOf(0))?.incarnation ?? 0) > before)
@@ -258,13 +258,17 @@ t.test('when two processes share an id, the older process reports it and claims 
 })
 
 /** The last `hidden` members refuse every dial and receive no datagrams. Records all events of the first 90 seconds. */
-function formBehindNat(members: number, hidden: number, seed: number): { sim: OverlaySim; seen: ReturnType<typeof newsOf> } {
+function formBehindNat(
+  members: number,
+  hidden: number,
+  seed: number,
+): { sim: OverlaySim; seen: ReturnType<typeof eventsDuring> } {
   const sim = new OverlaySim({ members, seed, begin: 'cold' })
   for (let index = members - hidden; index < members; index++) {
     sim.hide(index)
     sim.filterDatagrams(index)
   }
-  const seen = newsOf(sim, () => {
+  const seen = eventsDuring(sim, () => {
     for (let index = 1; index < members; index++) sim.after(50 * index, () => sim.connect(index, 0))
     sim.run(90_000)
   })
@@ -278,7 +282,7 @@ t.test(
     for (let seed = 31; seed <= 33; seed++) {
       const isHidden = (index: number): boolean => index >= members - hidden
       const { sim, seen } = formBehindNat(members, hidden, seed)
-      const later = newsOf(sim, () => sim.run(90_000))
+      const later = eventsDuring(sim, () => sim.run(90_000))
       seen.push(...later)
       const suspicions = later.filter(({ type }) => type === 'suspect').length
       t.ok(suspicions < members, `once it is known what reaches them they are left in peace: suspected ${suspicions} times`)

@@ -1,7 +1,7 @@
 /** Groups with blocked datagrams. Each case was found by random fault injection and then minimised. */
 import t from 'tap'
 import { OverlaySim } from '../../lab/sim/overlay/index.js'
-import { newsOf } from './watching.js'
+import { eventsDuring } from './watching.js'
 
 t.test('a firewall that closed during a partition does not keep the two sides apart', async (t) => {
   for (const members of [2, 3, 5]) {
@@ -45,8 +45,8 @@ t.test('a row of neighbours that only dial out is suspected by nobody while all 
     for (const [at, index] of [...hidden, other].entries()) sim.after(50 * (at + 1), () => sim.connect(index, open))
     sim.run(120_000)
     t.ok(sim.isConverged)
-    const news = newsOf(sim, () => sim.run(60_000))
-    t.same(news, [], `seed ${seed}`)
+    const events = eventsDuring(sim, () => sim.run(60_000))
+    t.same(events, [], `seed ${seed}`)
   }
 })
 

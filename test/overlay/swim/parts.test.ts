@@ -36,7 +36,7 @@ const evidence: Case = {
   refusedMs: undefined,
   degradedMs: undefined,
   heardMs: undefined,
-  doubt: 0,
+  localHealth: 0,
 }
 
 t.test('the end of a suspicion, case by case', async (t) => {
@@ -54,7 +54,7 @@ t.test('the end of a suspicion, case by case', async (t) => {
     ['of three, one confirmation is all there can be', { credible: silent(2), members: 3 }, 3000],
     ['of two, one word is all there is', { members: 2 }, 5000],
     ['of two, refused: asked ten times', { credible: refused(1), members: 2, refusedMs: 1500 }, 2500],
-    ['our word alone, and we are unwell', { doubt: 4 }, 1000 + 48_000],
+    ['our word alone, and we are unwell', { localHealth: 4 }, 1000 + 48_000],
   ]
   for (const [name, change, atMs] of table) t.equal(deadAtMs({ ...evidence, ...change }, options), atMs, name)
 })
@@ -105,11 +105,11 @@ t.test('rumours: our own first, then the least told, the living before the dead;
   rumours.add(record(5, { state: 'dead', profile: undefined }))
   rumours.add(record(4, { profile: undefined }))
   rumours.add(record(1, { profile: undefined }))
-  const told = (availableBytes: number): number[] => rumours.take(0, availableBytes, 2).map(({ id }) => Number.parseInt(id, 36))
-  t.strictSame(told(42), [1, 4])
-  t.strictSame(told(42), [5, 1], 'unsent rumours go first')
-  t.strictSame(told(1000), [4, 5])
-  t.strictSame(told(1000), [])
+  const sent = (availableBytes: number): number[] => rumours.take(0, availableBytes, 2).map(({ id }) => Number.parseInt(id, 36))
+  t.strictSame(sent(42), [1, 4])
+  t.strictSame(sent(42), [5, 1], 'unsent rumours go first')
+  t.strictSame(sent(1000), [4, 5])
+  t.strictSame(sent(1000), [])
   rumours.add(record(7))
   rumours.add(record(7, { incarnation: 2 }))
   t.equal(rumours.size, 1, 'the newer word replaces the older')

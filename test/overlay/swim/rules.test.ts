@@ -33,19 +33,19 @@ t.test('ring observers: an accuser sends its accusation to the suspect’s neigh
     sent = one.pass(1)
     accused = Number(one.core.members().find(({ state }) => state === 'suspect')?.id ?? 0)
   }
-  const told = of(sent, 'gossip').filter(({ records }) =>
+  const alreadySent = of(sent, 'gossip').filter(({ records }) =>
     records.some(({ id, state }) => Number(id) === accused && state === 'suspect'),
   )
   const around = [-5, -4, -3, -2, -1, 1, 2, 3, 4, 5]
     .map((step) => ((accused - 1 + step + 40) % 40) + 1)
     .filter((each) => each !== 1)
-  const heard = new Set(told.map(({ to }) => Number(to)))
+  const heard = new Set(alreadySent.map(({ to }) => Number(to)))
   t.strictSame(
     around.filter((each) => !heard.has(each)),
     [],
     `those around ${accused}`,
   )
-  t.ok(told[0]?.records.some(({ accusations }) => accusations.some(({ by }) => by === nodeId(1))))
+  t.ok(alreadySent[0]?.records.some(({ accusations }) => accusations.some(({ by }) => by === nodeId(1))))
 })
 
 t.test('ring observers: a member probes an accused successor at once, and other suspects in their turn', async (t) => {
@@ -177,13 +177,13 @@ t.test('anti-entropy: every bucket is sent complete and within the packet limit,
     const one = new Lonely(size)
     const response = of(one.receive(2, { type: 'sync', buckets: new Uint32Array(requested) }), 'briefs')
     t.ok(Math.max(...response.map(packetBytes)) <= 1_200, 'no packet is too long')
-    const told = new Set<NodeId>()
+    const sent = new Set<NodeId>()
     for (const { message } of response) {
       const { count, buckets, briefs } = message
       t.ok(briefs.every(({ id }) => buckets.includes(bucketOf(id, count))))
-      for (const { id } of briefs) told.add(id)
+      for (const { id } of briefs) sent.add(id)
     }
-    t.equal(told.size, size, `${requested} asked for`)
+    t.equal(sent.size, size, `${requested} asked for`)
 
     // The receiver pulls the records it lacks and sends those the peer lacks, which here is only its own.
     const newcomer = new Lonely(1)
@@ -222,8 +222,8 @@ t.test('anti-entropy: after a partition the sides probe the accused instead of e
   t.ok(wanted(usual).includes(20) && offered(usual).includes(25), 'verdicts are synced like other records')
   t.notOk(wanted(reunion).includes(20) || offered(reunion).includes(25))
   for (const number of [20, 25]) {
-    const told = reunion.filter(({ to, records }) => Number(to) === number && records.some(({ state }) => state === 'dead'))
-    t.ok(told.length > 0, `${number} is asked, and told what is said of it`)
+    const sent = reunion.filter(({ to, records }) => Number(to) === number && records.some(({ state }) => state === 'dead'))
+    t.ok(sent.length > 0, `${number} is asked, and told what is said of it`)
   }
 })
 

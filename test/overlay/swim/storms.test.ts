@@ -51,7 +51,7 @@ t.test('serf#606, consul#8343: duplicate and repeated leaves cause no lasting tr
   t.equal(rumours(), 0, 'it has gone round')
   const farewell = sim.core(0).record(sim.idOf(3)) as MemberRecord
   t.equal(farewell.state, 'left')
-  const tellAll = (record: MemberRecord): void => {
+  const sendToAll = (record: MemberRecord): void => {
     for (const index of sim.live()) {
       const packet = {
         to: sim.idOf(index),
@@ -64,9 +64,9 @@ t.test('serf#606, consul#8343: duplicate and repeated leaves cause no lasting tr
       sim.command(index, (core, nowMs) => core.receive(nowMs, packet, 'datagram'))
     }
   }
-  tellAll(farewell)
+  sendToAll(farewell)
   t.equal(rumours(), 0, 'a duplicate is not spread')
-  tellAll({ ...farewell, incarnation: farewell.incarnation + 1 })
+  sendToAll({ ...farewell, incarnation: farewell.incarnation + 1 })
   t.equal(rumours(), 29, 'another one is, once')
   sim.run(10_000)
   t.equal(rumours(), 0)

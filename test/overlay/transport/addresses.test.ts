@@ -47,8 +47,8 @@ t.test('the advertised address is the option, else the bound address, else an ex
   t.equal(addressToAdvertise('0.0.0.0:7000', undefined, []), '127.0.0.1:7000')
   t.equal(addressToAdvertise('0.0.0.0:7000', 'lb.example:80', interfaces), 'lb.example:80')
   t.equal(addressToAdvertise('0.0.0.0:7000', 'lb.example:0', interfaces), 'lb.example:7000')
-  for (const wish of ['lb.example', '0.0.0.0:80']) {
-    t.throws(() => addressToAdvertise('0.0.0.0:7000', wish, interfaces), {
+  for (const advertised of ['lb.example', '0.0.0.0:80']) {
+    t.throws(() => addressToAdvertise('0.0.0.0:7000', advertised, interfaces), {
       code: 'ERR_SKEIN_INVALID_OPTION',
       detail: { option: 'advertise' },
     })

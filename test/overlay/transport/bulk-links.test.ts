@@ -21,8 +21,8 @@ for (const network of networks()) {
       const up = eventOf(server, 'up')
       client.keep(serverHost.node, server.address)
       await up
-      const news: LinkEvent[] = []
-      server.observe((event) => news.push(event))
+      const events: LinkEvent[] = []
+      server.observe((event) => events.push(event))
       const first = client.link(serverHost.node)
       const sizes = await Promise.all(
         [1, 2, 3].map((i) => client.callBulk(serverHost.node, 'raft.snapshot', new Uint8Array(i * 200_000))),
@@ -31,7 +31,7 @@ for (const network of networks()) {
       t.strictSame(seen, [clientHost.node, clientHost.node, clientHost.node])
       t.equal(client.link(serverHost.node), first, 'the first link is the one for everything else')
       t.ok(first?.isUp)
-      t.strictSame(news, [], 'nobody is told of a second link')
+      t.strictSame(events, [], 'nobody is told of a second link')
 
       first?.close('over')
       t.equal(await client.callBulk(serverHost.node, 'raft.snapshot', new Uint8Array(5)), 5, 'it does not need the first')

@@ -11,7 +11,7 @@ t.test('a thousand clients are judged some at a time, and nodes not at all', asy
   const links = Array.from({ length: 1_000 }, (_, number) => ({
     isUp: true,
     identity: { role: number % 10 === 0 ? 'worker' : 'app' },
-    get isStillBelieved() {
+    get isStillTrusted() {
       checks++
       return number !== 999
     },

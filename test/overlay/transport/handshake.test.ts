@@ -10,7 +10,7 @@ const b = 'bbbbbbbbbbbb'
 const cluster = 'cluster00000'
 const manager = (node: string): Identity => ({ node, role: 'manager', cluster, key: `key of ${node}` })
 
-function self(wishes: Partial<Self> = {}): Self {
+function self(overrides: Partial<Self> = {}): Self {
   return {
     node: a,
     role: 'manager',
@@ -22,12 +22,12 @@ function self(wishes: Partial<Self> = {}): Self {
     meant: undefined,
     identify: () => manager(b),
     admit: () => undefined,
-    ...wishes,
+    ...overrides,
   }
 }
 
-const acceptorSelf = (wishes: Partial<Self> = {}): Self =>
-  self({ node: b, instance: 'two', remote: 'here:2', identify: () => manager(a), ...wishes })
+const acceptorSelf = (overrides: Partial<Self> = {}): Self =>
+  self({ node: b, instance: 'two', remote: 'here:2', identify: () => manager(a), ...overrides })
 
 type Outcome = Established | { readonly type: 'failed'; readonly error: SkeinError } | undefined
 

@@ -19,12 +19,12 @@ import {
   cluster,
   eventOf,
   failure,
-  type HostWishes,
   makeHost,
   networks,
   Pools,
   random,
   stranger,
+  type TestHostOptions,
   until,
 } from './support.js'
 
@@ -65,18 +65,18 @@ for (const network of networks()) {
       t.equal((await link.ended).evidence, 'closed')
     })
 
-    const rejections: readonly (readonly [title: string, dialler: HostWishes, code: string, admit?: SkeinError])[] = [
+    const rejections: readonly (readonly [title: string, dialler: TestHostOptions, code: string, admit?: SkeinError])[] = [
       ['a certificate that expired', { credentials: issuedAgo(91 * dayMs) }, 'ERR_SKEIN_BAD_CERTIFICATE'],
       ['a certificate not yet valid', { credentials: issuedAgo(-25 * hourMs) }, 'ERR_SKEIN_BAD_CERTIFICATE'],
       ['another cluster that knows our name', { credentials: disguised() }, 'ERR_SKEIN_OTHER_CLUSTER'],
       ['a removed node', {}, 'ERR_SKEIN_REMOVED', new SkeinError('ERR_SKEIN_REMOVED', 'removed', { node: 'x' })],
     ]
-    for (const [title, wishes, code, admit] of rejections) {
+    for (const [title, overrides, code, admit] of rejections) {
       t.test(`${title} is ${code} at both ends`, async (t) => {
         const pools = new Pools(t, network)
         const server = await pools.listen('server', makeHost({ admit: () => admit }))
         const refused = eventOf(server, 'refused')
-        const error = await failure(pools.client('client', makeHost(wishes)).dial(server.address))
+        const error = await failure(pools.client('client', makeHost(overrides)).dial(server.address))
         t.match(error, { code })
         t.match(await refused, { error: { code } })
         t.equal(server.counters.refused, 1)
@@ -677,8 +677,8 @@ t.test('a bulk link coexists with the main link, emits no events and closes inde
   const up = eventOf(server, 'up')
   const main = await client.dial(server.address)
   await up
-  const news: string[] = []
-  server.observe(({ type }) => news.push(type))
+  const events: string[] = []
+  server.observe(({ type }) => events.push(type))
   const bulk = await client.dial(server.address, { purpose: 'bulk' })
   t.not(bulk, main)
   t.equal(client.link(larger), main)
@@ -687,7 +687,7 @@ t.test('a bulk link coexists with the main link, emits no events and closes inde
   bulk.close('sent')
   await bulk.ended
   t.equal(await main.call('control.purpose', null), 'all')
-  t.strictSame(news, [])
+  t.strictSame(events, [])
 })
 
 t.test('a newcomer with a token reaches join methods and nothing else, and checks the root before it says a word', async (t) => {

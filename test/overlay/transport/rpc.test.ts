@@ -6,7 +6,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../../lib/base/errors.js
 import { windowBytes } from '../../../lib/overlay/transport/flow.js'
 import type { Link, LinkPool, RpcContext, RpcHandler } from '../../../lib/overlay/transport/index.js'
 import { decodeRpc, encodeRpc, headOfCall, type RpcMessage } from '../../../lib/overlay/transport/rpc-messages.js'
-import { eventOf, failure, type HostWishes, makeHost, type Network, networks, Pools, until } from './support.js'
+import { eventOf, failure, makeHost, type Network, networks, Pools, type TestHostOptions, until } from './support.js'
 
 interface Ends {
   readonly server: LinkPool
@@ -22,7 +22,7 @@ async function connect(
   t: { teardown(action: () => Promise<void>): void },
   network: Network,
   handlers: Readonly<Record<string, RpcHandler>>,
-  dialler: HostWishes = {},
+  dialler: TestHostOptions = {},
 ): Promise<Ends> {
   const pools = new Pools(t, network)
   const serverHost = makeHost({ handlers })
@@ -429,13 +429,13 @@ for (const network of networks()) {
     })
 
     t.test('a source of chunks that fails cancels the call with its own error', async (t) => {
-      const told = deferred<unknown>()
+      const reported = deferred<unknown>()
       const { link } = await connect(t, network, {
         'raft.snapshot': async (_params, { chunks }) => {
           try {
             for await (const _chunk of chunks);
           } catch (error) {
-            told.resolve(error)
+            reported.resolve(error)
           }
         },
       })
@@ -450,7 +450,7 @@ for (const network of networks()) {
         ),
       )
       t.equal(messageOf(error), 'disk')
-      t.match(await told.promise, { code: 'ERR_SKEIN_ABORTED' })
+      t.match(await reported.promise, { code: 'ERR_SKEIN_ABORTED' })
     })
 
     t.test('calls in flight are bounded', async (t) => {

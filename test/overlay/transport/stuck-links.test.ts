@@ -53,65 +53,65 @@ async function linked(t: Test, dialler: string, acceptor: string) {
   const up = Promise.all([eventOf(client, 'up'), eventOf(server, 'up')])
   client.keep(acceptor, proxy.address)
   await up
-  const news: string[] = []
+  const events: string[] = []
   for (const [pool, other] of [
     [client, acceptor],
     [server, dialler],
   ] as const)
     pool.observe(
       (event) =>
-        'node' in event && event.node === other && news.push(`${pool === client ? 'dialler' : 'acceptor'} ${event.type}`),
+        'node' in event && event.node === other && events.push(`${pool === client ? 'dialler' : 'acceptor'} ${event.type}`),
     )
-  return { client, server, proxy, news, ping: (pool: LinkPool, node: string) => pool.call(node, 'control.ping', null) }
+  return { client, server, proxy, events, ping: (pool: LinkPool, node: string) => pool.call(node, 'control.ping', null) }
 }
 
 t.test('a stuck link is replaced at once, and only the end that doubted it gets events', async (t) => {
-  const { client, server, proxy, news, ping } = await linked(t, smaller, larger)
+  const { client, server, proxy, events, ping } = await linked(t, smaller, larger)
   const before = client.link(larger)
   proxy.freeze()
   const call = ping(client, larger)
-  client.doubt(larger)
-  client.doubt(larger)
+  client.suspect(larger)
+  client.suspect(larger)
   await t.rejects(call, { code: 'ERR_SKEIN_LINK_LOST' })
   t.not(client.link(larger), before)
   t.equal(await ping(client, larger), 'pong')
   t.equal(await ping(server, smaller), 'pong')
   t.equal(proxy.count(), 2, 'dialled once')
-  t.same(news, ['dialler down', 'dialler up'])
+  t.same(events, ['dialler down', 'dialler up'])
 })
 
 t.test('a link that answers stays, however often it is doubted; so does one that answers late', async (t) => {
-  const { client, proxy, news, ping } = await linked(t, larger, smaller)
+  const { client, proxy, events, ping } = await linked(t, larger, smaller)
   const before = client.link(smaller)
   for (let times = 0; times < 3; times++) {
-    client.doubt(smaller)
+    client.suspect(smaller)
     await ping(client, smaller)
   }
   const thaw = proxy.freeze()
   const call = ping(client, smaller)
-  client.doubt(smaller)
+  client.suspect(smaller)
   thaw()
   t.equal(await call, 'pong')
   t.equal(client.link(smaller), before)
   t.equal(proxy.count(), 1)
-  t.same(news, [])
+  t.same(events, [])
 })
 
 t.test('a peer that is not kept or is gone is not dialled', async (t) => {
   const { client, server, proxy } = await linked(t, smaller, larger)
-  server.doubt(smaller)
-  client.doubt('nobody000000')
+  server.suspect(smaller)
+  client.suspect('nobody000000')
   const down = eventOf(client, 'down')
   client.forget(larger)
   await down
-  client.doubt(larger)
+  client.suspect(larger)
   t.equal(proxy.count(), 1)
 })
 
 t.test('nothing is left of a doubt when the links are stopped', async (t) => {
   const { client, proxy } = await linked(t, smaller, larger)
   proxy.freeze()
-  client.doubt(larger)
+  client.suspect(larger)
   await client.stop()
   await until(() => client.links.length === 0)
   t.equal(proxy.count(), 1)

@@ -29,7 +29,7 @@ export interface TestHost extends LinkHost {
   onFrame?: () => void
 }
 
-export interface HostWishes {
+export interface TestHostOptions {
   readonly node?: string
   /** Default manager. */
   readonly role?: CertifiedRole | 'newcomer'
@@ -39,14 +39,14 @@ export interface HostWishes {
   readonly admit?: (identity: Identity) => SkeinError | undefined
 }
 
-export function makeHost(wishes: HostWishes = {}): TestHost {
-  const { role = 'manager', handlers = {}, admit = () => undefined } = wishes
-  const { node = role === 'manager' || role === 'worker' ? makeId(random) : '' } = wishes
+export function makeHost(overrides: TestHostOptions = {}): TestHost {
+  const { role = 'manager', handlers = {}, admit = () => undefined } = overrides
+  const { node = role === 'manager' || role === 'worker' ? makeId(random) : '' } = overrides
   const certified = (): Credentials =>
     role === 'newcomer' ? authority.newcomer() : authority.credentials(role, node === '' ? makeId(random) : node)
   const host: TestHost = {
     node,
-    credentials: wishes.credentials ?? certified(),
+    credentials: overrides.credentials ?? certified(),
     admit,
     // The authorisation table does not list the methods of these tests.
     authorize: (as, method) => (/^(control|session|raft)\./.test(method) && as !== 'newcomer' ? 'any' : authorize(as, method)),
@@ -76,7 +76,7 @@ export function networks(): readonly Network[] {
   ]
 }
 
-export type PoolWishes = Partial<LinkOptions> & { readonly listen?: string }
+export type TestPoolOptions = Partial<LinkOptions> & { readonly listen?: string }
 
 /** Pools that are stopped at the end of the test. */
 export class Pools {
@@ -88,14 +88,14 @@ export class Pools {
     t.teardown(() => this.stop())
   }
 
-  async listen(name: string, host: LinkHost, wishes: PoolWishes = {}): Promise<LinkPool> {
-    const pool = await LinkPool.listen(host, { ...this.#options(name), listen: this.#network.listen(name), ...wishes })
+  async listen(name: string, host: LinkHost, overrides: TestPoolOptions = {}): Promise<LinkPool> {
+    const pool = await LinkPool.listen(host, { ...this.#options(name), listen: this.#network.listen(name), ...overrides })
     this.#made.push(pool)
     return pool
   }
 
-  client(name: string, host: LinkHost, wishes: PoolWishes = {}): LinkPool {
-    const pool = LinkPool.client(host, { ...this.#options(name), ...wishes })
+  client(name: string, host: LinkHost, overrides: TestPoolOptions = {}): LinkPool {
+    const pool = LinkPool.client(host, { ...this.#options(name), ...overrides })
     this.#made.push(pool)
     return pool
   }

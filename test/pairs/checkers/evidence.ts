@@ -7,7 +7,7 @@ import type { PairSimulation } from '../simulation/simulation.js'
 import type { Anomaly } from './anomaly.js'
 
 /** What the engines show against a reported success. */
-export type Doubt = Omit<Anomaly, 'promise'>
+export type Contradiction = Omit<Anomaly, 'promise'>
 
 export class EvidenceChecker {
   readonly #sim: PairSimulation
@@ -16,13 +16,17 @@ export class EvidenceChecker {
     this.#sim = sim
   }
 
-  succeeded(label: string, doubt: Doubt | undefined): void {
-    if (doubt !== undefined)
-      this.#sim.checker.finds({ ...doubt, promise: 'evidence', text: `${label} reports success, but ${doubt.text}` })
+  succeeded(label: string, contradiction: Contradiction | undefined): void {
+    if (contradiction !== undefined)
+      this.#sim.checker.finds({
+        ...contradiction,
+        promise: 'evidence',
+        text: `${label} reports success, but ${contradiction.text}`,
+      })
   }
 
   /** What speaks against a finished rollout of this spec. @param earlier The containers that a restart must replace. */
-  doubtOf({ spec }: Pick<Service, 'spec'>, earlier: readonly Container[] = []): Doubt | undefined {
+  contradictionOf({ spec }: Pick<Service, 'spec'>, earlier: readonly Container[] = []): Contradiction | undefined {
     const version = tagOf(spec.task.image)
     if (!isGood(version)) return { kind: 'untried', text: `${version} cannot serve` }
     if (!this.#sim.healed.some(({ program }) => program.version === version))

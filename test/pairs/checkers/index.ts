@@ -59,7 +59,7 @@ export class Checkers implements Witness {
     const located = { sinceMs: this.#sim.time.nowMs, hosts: [], ...anomaly }
     const rule = exceptions.find((each) => each.kinds.includes(anomaly.kind) && each.covers(located, this.#sim))
     if (rule !== undefined && this.met.has(rule)) return
-    this.#sim.tell(`${rule === undefined ? 'BROKEN' : `(${rule.name})`} ${anomaly.promise}: ${anomaly.text}`)
+    this.#sim.record(`${rule === undefined ? 'BROKEN' : `(${rule.name})`} ${anomaly.promise}: ${anomaly.text}`)
     this.#isBroken = rule === undefined
     if (rule === undefined) this.broken.resolve(anomaly)
     else this.met.add(rule)

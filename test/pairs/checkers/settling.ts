@@ -6,7 +6,7 @@ import { tagOf } from '../../drill/simulated/programs.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 
 /** Several times a rollout's deadline. */
-const patienceMs = 40_000
+const timeoutMs = 40_000
 /** Longer than any command's own patience. */
 const operationsMs = 300_000
 
@@ -26,7 +26,7 @@ export interface Settled {
 /** Waits for rest, after the operations have lifted their blockers. */
 export async function checkSettling(sim: PairSimulation): Promise<Settled> {
   const { checker, time, operator } = sim
-  for (const endMs = time.nowMs + patienceMs; ; await sim.sleep(500)) {
+  for (const endMs = time.nowMs + timeoutMs; ; await sim.sleep(500)) {
     const service = await operator.read()
     const { rollout, spec } = service
     if (rollout?.phase === 'paused') {
@@ -44,7 +44,7 @@ export async function checkSettling(sim: PairSimulation): Promise<Settled> {
 async function reportHang(sim: PairSimulation): Promise<void> {
   const unrest = unrestOf(sim, await sim.operator.read()) ?? 'the service is at rest'
   for (const { name, specVersion, desired, observed, why } of (await sim.cluster.tasks.list()).items)
-    sim.tell(`  ${name}, version ${specVersion}: ${observed}, desired ${desired}: ${why}`)
+    sim.record(`  ${name}, version ${specVersion}: ${observed}, desired ${desired}: ${why}`)
   sim.checker.finds({ promise: 'settling', text: `a command never ends, and ${unrest}` })
 }
 

@@ -80,7 +80,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'serving',
   },
   'busy workers count as idle': {
-    file: 'control/orchestrator/stops/standing',
+    file: 'control/orchestrator/stops/task-ranking',
     returns: ['oldestJobsOf', 'new Map()'],
     pair: 'start-first: busy-worker + shrink',
     promise: 'serving',
@@ -173,8 +173,8 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'evidence',
   },
   'a release does not wait for its migration': {
-    file: 'features/stacks/run/migration-standing',
-    returns: ['migrationStanding', "({ state: 'passed' })"],
+    file: 'features/stacks/run/migration-status',
+    returns: ['migrationStepStatus', "({ state: 'passed' })"],
     pair: 'stop-first: failed-migration',
     promise: 'releases',
   },

@@ -24,7 +24,7 @@ export const apps = {
         await operator.insist(() => Promise.all([kv.put(token, 'valid', { ttlMs }), kv.put(cart, cart)]))
         return { cart, ended: readUntilGone(token, time.nowMs + ttlMs) }
       }
-      sim.tell('an app writes tokens and carts, all at once')
+      sim.record('an app writes tokens and carts, all at once')
       const visits = await Promise.all(lifetimesMs.map(visit))
       await Promise.all([meanwhile(), ...visits.map(({ ended }) => ended)])
       for (const { cart } of visits)
@@ -44,7 +44,7 @@ export const apps = {
           () => acknowledged.add(key),
           (error) => operator.failed(attempt, error),
         )
-      sim.tell('an app starts more puts than may be in flight')
+      sim.record('an app starts more puts than may be in flight')
       await Promise.all([...Array.from({ length: 300 }, (_, at) => put(prefix + at)), meanwhile()])
       await operator.insist(async () => {
         for await (const { key } of kv.list(prefix)) acknowledged.delete(key)
@@ -70,7 +70,7 @@ export const apps = {
           await sim.sleep(200)
         }
       }
-      sim.tell('an app broadcasts steadily')
+      sim.record('an app broadcasts steadily')
       void read()
       await Promise.all([send(), meanwhile()])
       if (!(await sim.within(60_000, () => hasGap || unseen.size === 0)))

@@ -37,7 +37,7 @@ async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   const owner = (await labels())?.[modeLabels.node] ?? ''
   sim.ledger.stackHosts.set(stack, owner)
   const give = async (label: string, command: () => Promise<unknown>): Promise<void> => {
-    sim.tell(`$ stack ${label} ${stack}, in Compose mode on ${owner}`)
+    sim.record(`$ stack ${label} ${stack}, in Compose mode on ${owner}`)
     await operator.insist(command, stack)
     const locations = sim.hosts.flatMap(({ name, engine }) =>
       [...engine.data.keys()].filter((path) => path.includes(`/${stack}/`)).map((path) => `${name}:${path}`),
@@ -57,7 +57,7 @@ async function playMove(sim: PairSimulation, meanwhile: Meanwhile): Promise<void
   const { operator, cluster, checker, ledger } = sim
   const { stack, owner: from } = await begin(sim)
   const [to, path] = [hostAfter(from), `/checkout-1/${stack}/data`]
-  sim.tell(`$ stack move ${stack} from ${from} to ${to}`)
+  sim.record(`$ stack move ${stack} from ${from} to ${to}`)
   ledger.destinations.set(stack, to)
   await Promise.all([operator.insist(() => cluster.stacks.move(stack, to), stack), sim.sleep(200).then(meanwhile)])
   ledger.stackHosts.set(stack, to)
@@ -80,10 +80,10 @@ async function playDown(sim: PairSimulation, meanwhile: Meanwhile): Promise<void
     if (!sim.host(owner).engine.data.has(`/checkout-1/${stack}/data`))
       checker.finds({ promise: 'data', text: `${stack} has lost its data on ${owner}` })
   }
-  sim.tell(`$ compose down ${stack}`)
+  sim.record(`$ compose down ${stack}`)
   const down = operator.insist(() => cluster.stacks.remove(stack, { keepHistory: true }), stack)
   await Promise.all([down.then(() => expect('')), meanwhile()])
-  sim.tell(`$ compose up ${stack}`)
+  sim.record(`$ compose up ${stack}`)
   await operator.insist(async () => await cluster.stacks.deploy(await filesOf(stack, port, 2), { pull: 'missing' }), stack)
   await expect('v2-good')
   await operator.insist(() => cluster.stacks.rollback(stack, { to: 1 }), stack)
@@ -99,7 +99,7 @@ async function playPartial(sim: PairSimulation, meanwhile: Meanwhile): Promise<v
   })
   const { stack, port } = await begin(sim, web(1))
   const files = await filesOf(stack, port, 2, web(2))
-  sim.tell(`$ compose up --no-deps web, of ${stack}`)
+  sim.record(`$ compose up --no-deps web, of ${stack}`)
   const deploy = () => cluster.stacks.deploy(files, { services: ['web'], dependencies: false, prune: true })
   await Promise.all([operator.insist(deploy, stack), meanwhile()])
   const { services } = await operator.insist(() => cluster.stacks.get(stack))
@@ -116,7 +116,7 @@ async function playReuse(sim: PairSimulation, meanwhile: Meanwhile): Promise<voi
   const layers = () => sim.host(owner).engine.retained.flatMap(({ service, name }) => (service === id ? name : []))
   const first = layers().join()
   const give = async (label: string, command: () => Promise<unknown>, isRetained: boolean): Promise<void> => {
-    sim.tell(`$ compose ${label}, of ${stack}`)
+    sim.record(`$ compose ${label}, of ${stack}`)
     await operator.insist(command, stack)
     if (layers().length !== 1 || (layers().join() === first) !== isRetained)
       checker.finds({ promise: 'data', text: `${stack} had the container "${first}", and has "${layers()}" after ${label}` })

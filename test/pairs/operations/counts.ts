@@ -96,7 +96,7 @@ function scaleTo(replicas: number): Operation {
           return service
         },
         wait: (service) => cluster.services.wait([service], { after: 'scale' }),
-        doubt: (service) =>
+        contradiction: (service) =>
           sim.running().length >= replicas || service.stopped
             ? undefined
             : {

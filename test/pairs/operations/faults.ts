@@ -44,7 +44,7 @@ export const faults = {
   'app-fails': {
     methods: [],
     async play(sim, meanwhile) {
-      sim.tell('FAULT the app answers with errors')
+      sim.record('FAULT the app answers with errors')
       sim.ledger.isAppFailing = true
       const mended = sim.sleep(15_000).then(() => {
         sim.ledger.isAppFailing = false
@@ -67,7 +67,7 @@ function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {
     async play(sim, meanwhile) {
       const host = (fault.host === 'leader' ? sim.leader : undefined) ?? sim.firstHost
       const suffer = async (): Promise<void> => {
-        sim.tell(`FAULT ${fault.kind} ${host.name}`)
+        sim.record(`FAULT ${fault.kind} ${host.name}`)
         const end = sim.outages.begin(host.name, 'fault')
         await interrupt(sim, fault, host)
         await awaitRecovery(sim)
@@ -93,7 +93,7 @@ function hungDisk(choose: (sim: PairSimulation) => PairSimulation['leader']): Op
       }
       const suffer = async (): Promise<void> => {
         if (peer === undefined) return
-        sim.tell(`FAULT hung disk ${host.name}`)
+        sim.record(`FAULT hung disk ${host.name}`)
         const [end, unwatch] = [sim.outages.begin(host.name, 'fault'), peer.watchDisk()]
         host.isHung = true
         sim.outages.check()

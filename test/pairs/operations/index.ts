@@ -1,6 +1,7 @@
 /** The table of operations. A new entry is crossed with all others. */
 
 import { apps } from './apps.js'
+import { background } from './background.js'
 import { backups } from './backups.js'
 import { composeMode } from './compose-mode.js'
 import { counts } from './counts.js'
@@ -17,7 +18,6 @@ import { shortRuns } from './short-runs.js'
 import { stacks } from './stacks.js'
 import { stops } from './stops.js'
 import { streams } from './streams.js'
-import { surroundings } from './surroundings.js'
 
 const operations = {
   ...rollouts,
@@ -33,7 +33,7 @@ const operations = {
   ...relocations,
   ...restores,
   ...backups,
-  ...surroundings,
+  ...background,
   ...apps,
   ...shortRuns,
 }

@@ -88,7 +88,7 @@ class Books {
     // A first deploy creates every service at once.
     if (this.#pushes++ > 0 && this.#sim.schemas.applied.has(`${name}_migrate`))
       this.checker.held = services.slice(1).map((spec) => spec.name)
-    this.#sim.tell(`$ stack deploy ${name}, with schema ${schema}${quality ? `, which is ${quality}` : ''}`)
+    this.#sim.record(`$ stack deploy ${name}, with schema ${schema}${quality ? `, which is ${quality}` : ''}`)
     const loaded = { ...stackOf(services[0] as ServiceSpec), name, services }
     await this.#run(quality === 'broken' ? 'deploy a broken migration' : 'deploy a migration', (onProgress) =>
       cluster.stacks.deploy({ loaded }, { wait, signal, onProgress }),
@@ -96,7 +96,7 @@ class Books {
   }
 
   async rollBack(): Promise<void> {
-    this.#sim.tell(`$ stack rollback ${this.name}`)
+    this.#sim.record(`$ stack rollback ${this.name}`)
     await this.#run('roll back across a migration', (onProgress) =>
       this.#sim.cluster.stacks.rollback(this.name, { to: 1, onProgress }),
     )

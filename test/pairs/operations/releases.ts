@@ -54,7 +54,7 @@ async function rename(sim: PairSimulation, disturbance: Disturbance, meanwhile: 
     return await control.call(method, params, { ...head, requestId: `${team}-submit`, principal })
   }
   const onProgress = ({ type }: StackEvent) => void (type === 'submitted' && submitted.resolve(true))
-  sim.tell(`$ stack deploy --prune in ${team}, disturbance: ${disturbance}`)
+  sim.record(`$ stack deploy --prune in ${team}, disturbance: ${disturbance}`)
   const attempt = { label: `rename (${disturbance})`, sinceMs: time.nowMs, about: team }
   void clusterOver({ ...inner, call }, time.clock)
     .stacks.deploy(filesOf(team, 2), { prune: true, signal: stop.signal, onProgress })

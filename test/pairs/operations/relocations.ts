@@ -31,7 +31,7 @@ export const relocations = {
         (await operator.insist(() => cluster.nodes.get(name))).availability !== 'drain'
       if (!(await sim.within(sim.ledger.hasOverlap ? drainMsMax : 0, isOver)))
         sim.checker.finds({ promise: 'due', text: `a task stays on the drained host ${name}` })
-      sim.tell(`$ activate ${name}`)
+      sim.record(`$ activate ${name}`)
       await operator.insist(() => cluster.nodes.activate(name))
       end()
     },
@@ -61,7 +61,7 @@ export const relocations = {
       // Hosts are patched in turn, because a second one would take the quorum with it.
       if (ledger.rebooting !== undefined || hosts.some(({ peer }) => !peer?.isServing)) return await meanwhile()
       const reboot = async (): Promise<void> => {
-        sim.tell(`$ reboot ${host.name}`)
+        sim.record(`$ reboot ${host.name}`)
         ledger.rebooting = host.name
         ledger.changedTasksAtMs = sim.time.nowMs
         const end = sim.outages.begin(host.name, 'reboot')
@@ -132,6 +132,6 @@ export function transfer(sim: PairSimulation, run: (call: TransferCall) => Promi
       return { ended, to: (await Promise.race([begun.promise, ended])).to }
     },
     wait: ({ ended }: Begun) => ended,
-    doubt: ({ to }: Begun) => (sim.host(to as HostName).engine.data.size > 0 ? undefined : { text: `${to} has no data` }),
+    contradiction: ({ to }: Begun) => (sim.host(to as HostName).engine.data.size > 0 ? undefined : { text: `${to} has no data` }),
   }
 }

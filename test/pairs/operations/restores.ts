@@ -44,7 +44,7 @@ export const restores = {
         (await operator.insist(() => volumes.transfers())).items.filter(
           ({ kind, phase }) => kind === 'restore' && !isFinalPhase(phase),
         )
-      if (isAccepted) await sim.within(patienceMs, async () => (await imports()).some(({ leg }) => leg === 'write'))
+      if (isAccepted) await sim.within(timeoutMs, async () => (await imports()).some(({ leg }) => leg === 'write'))
       const isOpen = isAccepted && (await imports()).length > 0
       if (isOpen) sim.ledger.cancelledAtMs = sim.time.nowMs
       const cancelled = isOpen && operator.run({ label: 'cancel', write: () => volumes.cancel(names.volume) })
@@ -55,10 +55,10 @@ export const restores = {
 } satisfies Record<string, Operation>
 
 /** An enclosing operation may hold the task up until this operation has ended. */
-const patienceMs = 20_000
+const timeoutMs = 20_000
 
 function waitBriefly(sim: PairSimulation, { ended }: IssuedCommand): Promise<unknown> {
-  return Promise.race([ended, sim.sleep(patienceMs)])
+  return Promise.race([ended, sim.sleep(timeoutMs)])
 }
 
 function importArchive(sim: PairSimulation): Promise<IssuedCommand> {
@@ -89,9 +89,9 @@ function replace(
   const { restored } = sim.checker.data
   restored.add(content)
   sim.ledger.replacedDataAtMs = sim.time.nowMs
-  const doubt = () =>
+  const contradiction = () =>
     restored.has(content) && !contentsOf(sim, names.volume).includes(content) ? { text: 'the volume has other data' } : undefined
-  return sim.operator.give({ label, replacesTasks: true, ...transfer(sim, run), doubt })
+  return sim.operator.give({ label, replacesTasks: true, ...transfer(sim, run), contradiction })
 }
 
 function contentsOf({ hosts }: PairSimulation, volume: string): readonly number[] {

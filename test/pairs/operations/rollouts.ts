@@ -102,7 +102,7 @@ async function freezeUnder(sim: PairSimulation, version: string, { ended }: Issu
   await sim.sleep(700)
   const host = sim.hosts.find(({ engine }) => [...engine.containers].some((each) => each === first()))
   if (host === undefined) return
-  sim.tell(`FAULT the engine of ${host.name} freezes`)
+  sim.record(`FAULT the engine of ${host.name} freezes`)
   const [end, thaw] = [sim.outages.begin(host.name, 'stall'), host.engine.freeze()]
   await sim.sleep(frozenMs)
   thaw()
@@ -160,7 +160,7 @@ export function roll(
     version,
     rollsOut: versionOf,
     wait: (service) => cluster.services.wait([service], { after: label === 'restart' ? 'restart' : 'deploy' }),
-    doubt: (service) => checker.evidence.doubtOf(service, earlier),
+    contradiction: (service) => checker.evidence.contradictionOf(service, earlier),
     // The other commands continue a rollout, during which the autoscaler may have shrunk the service.
     ...(!['resume', 'promote', 'abort'].includes(label) && { replacesTasks: true }),
   })

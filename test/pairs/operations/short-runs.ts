@@ -34,14 +34,14 @@ function choreIn(sim: PairSimulation, restart: RestartPolicy) {
   const runs = () => schemas.reports.filter((each) => each.startsWith(`${name} `))
   return {
     async deploy(version: number): Promise<void> {
-      sim.tell(`$ deploy ${name}, version ${version}`)
+      sim.record(`$ deploy ${name}, version ${version}`)
       const spec = { name, restart, task: { image: `registry.test/side:v${version}-report` } }
       await operator.insist(() => cluster.services.ensure(spec, { wait: true }), name)
       if (!runs().includes(`${name} v${version}-report`))
         checker.finds({ promise: 'evidence', text: `the deploy of ${name} succeeded before version ${version} had run` })
     },
     async rollBack(): Promise<void> {
-      sim.tell(`$ rollback ${name}`)
+      sim.record(`$ rollback ${name}`)
       await operator.insist(() => cluster.services.rollback(name, { to: 1, wait: true }), name)
     },
     async end(): Promise<void> {

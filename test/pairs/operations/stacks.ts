@@ -46,7 +46,7 @@ export const stacks = {
         if (!(await built.promise)) throw new SkeinError('ERR_SKEIN_ABORTED', 'the later deploy was refused', { what: method })
         return response
       }
-      sim.tell(`$ stack deploy ${older}, which is slow`)
+      sim.record(`$ stack deploy ${older}, which is slow`)
       const attempt = { label: `stack deploy ${older}`, sinceMs: sim.time.nowMs }
       const slow = clusterOver({ ...caller, call }, sim.time.clock)
         .stacks.deploy(filesOf(await operator.read(), older))
@@ -73,7 +73,7 @@ export const stacks = {
     async play(sim, meanwhile) {
       const [owner, user, secret] = [`owner${sim.serial()}`, `user${sim.serial()}`, `password${sim.serial()}`]
       const deploy = async (stack: string, value?: string): Promise<string> => {
-        sim.tell(`$ stack deploy ${stack}, with ${value ?? 'an external'} secret`)
+        sim.record(`$ stack deploy ${stack}, with ${value ?? 'an external'} secret`)
         const loaded = stackWithSecret(stack, secret, value)
         await sim.operator.insist(() => sim.cluster.stacks.deploy({ loaded }), stack)
         const { spec } = await sim.operator.insist(() => sim.cluster.services.get(`${stack}_app`))
@@ -127,6 +127,6 @@ function release(
     },
     rollsOut: ({ service }) => versionOf(service),
     wait: ({ ended }) => ended,
-    doubt: ({ service }) => checker.evidence.doubtOf(service),
+    contradiction: ({ service }) => checker.evidence.contradictionOf(service),
   })
 }

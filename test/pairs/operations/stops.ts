@@ -37,7 +37,7 @@ function stop(sim: PairSimulation): Promise<IssuedCommand> {
     label: 'stop',
     write: () => services.stop(names.service),
     wait: (service) => services.wait([service], { after: 'stop' }),
-    doubt() {
+    contradiction() {
       const [left] = sim.records.service()?.stopped ? sim.running() : []
       return left && { kind: 'outdated', hosts: [sim.hostOf(left)], text: `slot ${left.slot} still runs` }
     },

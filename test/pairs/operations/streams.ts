@@ -42,10 +42,10 @@ export const streams = {
 /** Each running task has a stream until `work` ends. */
 async function withStreams<T>(sim: PairSimulation, work: () => Promise<T>): Promise<T> {
   const closed = deferred()
-  sim.tell('visitors open streams')
+  sim.record('visitors open streams')
   for (const container of sim.running()) container.stream = closed.promise
   const result = await work()
-  sim.tell('the streams close')
+  sim.record('the streams close')
   closed.resolve()
   return result
 }

@@ -1,7 +1,7 @@
 /** Gives commands through the public client, records them in the ledger, and shows their ends to the checkers. */
 import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
-import type { Doubt } from '../checkers/evidence.js'
+import type { Contradiction } from '../checkers/evidence.js'
 import type { Rollout } from '../checkers/progress.js'
 import type { Attempt } from '../rejections.js'
 import type { Settings } from './ledger.js'
@@ -15,7 +15,7 @@ export interface Command<Written> {
   /** Follows the command to its end, as the command line does. */
   wait?(written: Written): Promise<unknown>
   /** After a reported success: what the engines show against it. */
-  doubt?(written: Written): Doubt | undefined
+  contradiction?(written: Written): Contradiction | undefined
   readonly sets?: Settings
   readonly replacesTasks?: true
   readonly about?: Attempt['about']
@@ -54,7 +54,7 @@ export class Operator {
   /** Removes the service, and creates it again. */
   async recreate(): Promise<void> {
     const [{ spec }, { services }] = [await this.read(), this.#sim.cluster]
-    this.#sim.tell('$ remove, and create again')
+    this.#sim.record('$ remove, and create again')
     this.#isAway = true
     await services.remove(names.service, { wait: true })
     this.#sim.ledger.stoppedUntilMs = this.#sim.time.nowMs
@@ -81,7 +81,7 @@ export class Operator {
     const [before, number, settings] = [await this.read(), ++this.commands, ledger.settings]
     const repeat = version === undefined ? undefined : () => this.give(command)
     const attempt: Attempt & Rollout = { label, sinceMs: time.nowMs, before, about, target, version, outcome: 'open', repeat }
-    this.#sim.tell(`$ ${label}`)
+    this.#sim.record(`$ ${label}`)
     if (rollsOut !== undefined) checker.progress.rollouts.push(attempt)
     if (replacesTasks || sets.mode || sets.autoscale) ledger.changedTasksAtMs = time.nowMs
     // Until the answer, the old and the new value are both right.
@@ -106,7 +106,7 @@ export class Operator {
   /** Shows an error to the checker of progress. Returns whether it is the right response. */
   failed(attempt: Attempt, error: unknown): boolean {
     if (!(error instanceof SkeinError)) throw error
-    this.#sim.tell(`  ${attempt.label}: ${error.code}: ${error.message}`)
+    this.#sim.record(`  ${attempt.label}: ${error.code}: ${error.message}`)
     return this.#sim.checker.progress.failed(attempt, error)
   }
 
@@ -130,7 +130,7 @@ export class Operator {
   }
 
   async #follow<Written>(
-    { wait, doubt }: Command<Written>,
+    { wait, contradiction }: Command<Written>,
     attempt: Attempt & Rollout,
     written: Written,
   ): Promise<SkeinError | undefined> {
@@ -141,8 +141,8 @@ export class Operator {
       return error as SkeinError
     }
     attempt.outcome = 'succeeded'
-    this.#sim.tell(`  ${attempt.label}: done`)
-    const found = doubt?.(written)
+    this.#sim.record(`  ${attempt.label}: done`)
+    const found = contradiction?.(written)
     this.#sim.checker.evidence.succeeded(attempt.label, found && { sinceMs: attempt.sinceMs, ...found })
     return undefined
   }

@@ -13,7 +13,7 @@ export function followStalls(sim: PairSimulation): void {
   sim.time.clock.after(crashAfterMs, () => {
     const host = sim.hosts.find(({ engine }) => engine.containers.has(container))
     if (host === undefined) return
-    sim.tell(`FAULT the worker of ${host.name} stalls`)
+    sim.record(`FAULT the worker of ${host.name} stalls`)
     const end = sim.outages.begin(host.name, 'stall')
     host.peer?.workerClock.stall(stallMs)
     host.engine.crash(container)

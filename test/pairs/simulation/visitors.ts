@@ -52,7 +52,7 @@ export class Visitors {
   }
 
   async during(load: Load, work: () => Promise<void>): Promise<void> {
-    this.#sim.tell(`visitors: ${load}`)
+    this.#sim.record(`visitors: ${load}`)
     this.#requests.push(load)
     await work()
     this.#requests.splice(this.#requests.indexOf(load), 1)
@@ -60,7 +60,7 @@ export class Visitors {
 
   /** Sends a group, and resolves once they and all earlier visitors have their answers. */
   async sendGroup(): Promise<void> {
-    this.#sim.tell('a group of visitors arrives')
+    this.#sim.record('a group of visitors arrives')
     this.#arrive(groupSize)
     const waiting = [...this.#waiting]
     await this.#sim.within(2 * visitorWaitMs, () => !waiting.some((visitor) => this.#waiting.has(visitor)))

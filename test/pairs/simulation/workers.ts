@@ -45,10 +45,10 @@ export class Workers {
     const { app, queue } = this.#connect({ task: container.task })
     const worker = queue.work(async ({ id: job, data, signal }) => {
       if (!isDeepStrictEqual(data, receivedValues)) sim.checker.finds({ promise: 'data', text: `the data of ${job} has changed` })
-      sim.tell(`slot ${container.slot} begins ${job}`)
+      sim.record(`slot ${container.slot} begins ${job}`)
       this.busy.set(container, { job, sinceMs: sim.time.nowMs })
       await sim.within(Number.POSITIVE_INFINITY, () => signal.aborted || !this.held.has(job))
-      sim.tell(`slot ${container.slot} ends ${job}`)
+      sim.record(`slot ${container.slot} ends ${job}`)
       this.busy.delete(container)
       this.idleSinceMs.set(container, sim.time.nowMs)
       if (!signal.aborted) this.owed.delete(job)

@@ -6,42 +6,61 @@ const lo: InterfaceAddress = { address: '127.0.0.1', family: 'IPv4', internal: t
 const v4 = (address: string): InterfaceAddress => ({ address, family: 'IPv4', internal: false })
 const bridge = { ...v4('172.17.0.1'), isEngineBridge: true }
 const bound = '0.0.0.0:7946'
-const told = '10.0.0.1:7946'
+const advertised = '10.0.0.1:7946'
 const others = ['10.0.0.7:7946']
 
 t.test('the address is kept while the machine has it, even if others appear', async (t) => {
-  t.same(findAddress(told, told, bound, [lo, v4('10.0.9.9'), v4('10.0.0.1')], others), { state: 'found', address: told })
+  t.same(findAddress(advertised, advertised, bound, [lo, v4('10.0.9.9'), v4('10.0.0.1')], others), {
+    state: 'found',
+    address: advertised,
+  })
 })
 
 t.test('the original address is used again when it returns', async (t) => {
   const standIn = '203.0.113.9:7946'
-  t.same(findAddress(told, standIn, bound, [lo, v4('203.0.113.9'), v4('10.0.0.1')], others), { state: 'found', address: told })
-  t.same(findAddress(told, standIn, bound, [lo, v4('203.0.113.9')], others), { state: 'found', address: standIn })
+  t.same(findAddress(advertised, standIn, bound, [lo, v4('203.0.113.9'), v4('10.0.0.1')], others), {
+    state: 'found',
+    address: advertised,
+  })
+  t.same(findAddress(advertised, standIn, bound, [lo, v4('203.0.113.9')], others), { state: 'found', address: standIn })
 })
 
 t.test('a lost address is replaced by the one that routes to the other managers', async (t) => {
   const now = [lo, bridge, v4('10.0.0.2')]
-  t.same(findAddress(told, told, bound, now, [...others, '127.0.0.1:1', 'a.example:7946', '']), {
+  t.same(findAddress(advertised, advertised, bound, now, [...others, '127.0.0.1:1', 'a.example:7946', '']), {
     state: 'asks-routes',
     to: ['10.0.0.7'],
   })
   t.same(chooseByRoute([undefined, '10.0.0.2'], bound, now), { state: 'found', address: '10.0.0.2:7946' })
   t.same(chooseByRoute([undefined], bound, [lo, bridge]), { state: 'nowhere' }, 'a container bridge is not used')
   t.same(chooseByRoute(['127.0.0.1'], bound, now), { state: 'nowhere' })
-  t.same(findAddress(told, told, bound, now.slice(2), []), { state: 'found', address: '10.0.0.2:7946' }, 'nobody else is there')
+  t.same(
+    findAddress(advertised, advertised, bound, now.slice(2), []),
+    { state: 'found', address: '10.0.0.2:7946' },
+    'nobody else is there',
+  )
 })
 
 t.test("a lone manager does not move to an engine's bridge", async (t) => {
-  t.same(findAddress(told, told, bound, [lo, bridge], []), { state: 'nowhere' })
-  t.same(findAddress(told, told, bound, [lo, bridge, v4('10.0.0.2')], []), { state: 'found', address: '10.0.0.2:7946' })
+  t.same(findAddress(advertised, advertised, bound, [lo, bridge], []), { state: 'nowhere' })
+  t.same(findAddress(advertised, advertised, bound, [lo, bridge, v4('10.0.0.2')], []), {
+    state: 'found',
+    address: '10.0.0.2:7946',
+  })
   const v6 = { address: '2001:db8::1', family: 'IPv6', internal: false }
-  t.same(findAddress(told, told, '[::]:7946', [lo, bridge, v6], []), { state: 'found', address: '[2001:db8::1]:7946' })
+  t.same(findAddress(advertised, advertised, '[::]:7946', [lo, bridge, v6], []), {
+    state: 'found',
+    address: '[2001:db8::1]:7946',
+  })
 })
 
 t.test('a machine can lose all addresses, but a loopback-only machine keeps loopback', async (t) => {
-  t.same(findAddress(told, told, bound, [lo, v4('169.254.3.4')], others), { state: 'nowhere' })
+  t.same(findAddress(advertised, advertised, bound, [lo, v4('169.254.3.4')], others), { state: 'nowhere' })
   t.same(findAddress('127.0.0.1:7946', '127.0.0.1:7946', bound, [lo], []), { state: 'found', address: '127.0.0.1:7946' })
-  t.same(findAddress('127.0.0.1:7946', '127.0.0.1:7946', bound, [lo, v4('10.0.0.1')], []), { state: 'found', address: told })
+  t.same(findAddress('127.0.0.1:7946', '127.0.0.1:7946', bound, [lo, v4('10.0.0.1')], []), {
+    state: 'found',
+    address: advertised,
+  })
 })
 
 t.test('a new address is believed when it is seen twice in a row', async (t) => {
@@ -49,7 +68,7 @@ t.test('a new address is believed when it is seen twice in a row', async (t) => 
   for (const [atMs, address] of ['a:1', 'b:1', 'a:1', 'b:1', undefined, 'b:1'].entries())
     t.equal(core.check(atMs, address), undefined, `${atMs}`)
   t.same(core.check(6, 'b:1'), { type: 'moved', address: 'b:1' })
-  t.equal(core.told, 'b:1')
+  t.equal(core.advertised, 'b:1')
   t.equal(core.check(7, 'b:1'), undefined)
 })
 
@@ -68,18 +87,18 @@ t.test('a lost address is reported once for each outage', async (t) => {
   const core = new AddressCore('a:1')
   const types = [undefined, undefined, undefined, undefined, 'a:1', undefined, undefined].map((each) => core.check(0, each)?.type)
   t.same(types, [undefined, 'lost', undefined, undefined, undefined, undefined, 'lost'])
-  t.equal(core.told, 'a:1', 'the old one is kept')
+  t.equal(core.advertised, 'a:1', 'the old one is kept')
 })
 
 t.test('a founder takes its address from a join string that names its machine once, and another machine', async (t) => {
   const machine = [lo, bridge, v4('10.0.0.1')]
-  t.equal(namedAddress([...others, told], machine), told)
+  t.equal(namedAddress([...others, advertised], machine), advertised)
   for (const named of [
     others,
-    [told],
-    [told, '127.0.0.1:7001'],
+    [advertised],
+    [advertised, '127.0.0.1:7001'],
     ['127.0.0.1:7001', ...others],
-    [told, '10.0.0.1:7947', ...others],
+    [advertised, '10.0.0.1:7947', ...others],
   ])
     t.equal(namedAddress(named, machine), undefined, named.join())
 })

@@ -7,13 +7,13 @@ import { type AddressDeps, followAddress } from '../../../lib/peer/address/follo
 function setUp(more: Partial<AddressDeps> = {}) {
   const clock = new ManualClock()
   const stopping = new AbortController()
-  const [told, warned]: [string[], string[]] = [[], []]
+  const [advertised, warned]: [string[], string[]] = [[], []]
   const machine = { address: '10.0.0.1' as string | undefined }
   followAddress({
     node: 'ma',
     bound: '0.0.0.0:7946',
     advertise: undefined,
-    told: '10.0.0.1:7946',
+    advertised: '10.0.0.1:7946',
     clock,
     logger: { ...silentLogger, warn: (_fields, message) => void warned.push(message) },
     signal: stopping.signal,
@@ -26,7 +26,7 @@ function setUp(more: Partial<AddressDeps> = {}) {
       { node: 'ma', address: '10.0.0.1:7946' },
       { node: 'mb', address: '10.0.0.2:7946' },
     ],
-    moved: async (address) => void told.push(address),
+    moved: async (address) => void advertised.push(address),
     ...more,
   })
   const pass = async (ms: number): Promise<void> => {
@@ -35,28 +35,28 @@ function setUp(more: Partial<AddressDeps> = {}) {
       for (let tick = 0; tick < 3; tick++) await new Promise((resolve) => setImmediate(resolve))
     }
   }
-  return { clock, stopping, machine, told, warned, pass }
+  return { clock, stopping, machine, advertised, warned, pass }
 }
 
 t.test('a running peer announces a new address once, within seconds', async (t) => {
-  const { machine, told, warned, pass } = setUp()
+  const { machine, advertised, warned, pass } = setUp()
   await pass(10_000)
-  t.same(told, [])
+  t.same(advertised, [])
   machine.address = '10.0.0.9'
   await pass(5_000)
-  t.same(told, ['10.0.0.9:7946'])
+  t.same(advertised, ['10.0.0.9:7946'])
   await pass(60_000)
-  t.same([told.length, warned.length], [1, 0])
+  t.same([advertised.length, warned.length], [1, 0])
 })
 
 t.test('a temporary loss of the address only warns once; a stopped peer stops polling', async (t) => {
-  const { clock, stopping, machine, told, warned, pass } = setUp()
+  const { clock, stopping, machine, advertised, warned, pass } = setUp()
   machine.address = undefined
   await pass(60_000)
-  t.same([told.length, warned.length], [0, 1])
+  t.same([advertised.length, warned.length], [0, 1])
   machine.address = '10.0.0.9'
   await pass(5_000)
-  t.same(told, ['10.0.0.9:7946'])
+  t.same(advertised, ['10.0.0.9:7946'])
   stopping.abort()
   t.equal(clock.pending, 0)
 })
@@ -78,7 +78,7 @@ function lateVpn(manager: string, more: Partial<AddressDeps> = {}) {
   const vpn = { isUp: false }
   const addresses = () => ['192.168.1.10', ...(vpn.isUp ? ['10.0.0.1'] : [])]
   const made = setUp({
-    told: '192.168.1.10:7946',
+    advertised: '192.168.1.10:7946',
     interfaces: () => addresses().map((address) => ({ address, family: 'IPv4', internal: false })),
     sourceTo: async (host) => (vpn.isUp && host.startsWith('10.') ? '10.0.0.1' : '192.168.1.10'),
     managers: () => [{ node: 'mb', address: manager }],
@@ -93,10 +93,10 @@ t.test('a peer that started before its VPN moves to the address that reaches its
     ['the others are wrong too', lateVpn('192.168.2.10:7946', { awaited: '10.0.0.1:7946' }), ['10.0.0.1:7946']],
     ['the VPN leads to no manager', lateVpn('203.0.113.2:7946'), []],
   ] as const
-  for (const [what, { vpn, told, pass }, expected] of cases) {
+  for (const [what, { vpn, advertised, pass }, expected] of cases) {
     await pass(4_000)
     vpn.isUp = true
     await pass(70_000)
-    t.same(told, expected, what)
+    t.same(advertised, expected, what)
   }
 })

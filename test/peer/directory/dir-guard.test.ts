@@ -33,8 +33,8 @@ t.test('the guard reports a loss once and leaves no timer', async (t) => {
   const dir = join(t.testdir(), 'gone')
   mkdirSync(dir)
   const guard = (await DirGuard.open(dir)) as DirGuard
-  const told: unknown[] = []
-  guard.watch(clock, (error) => told.push(error))
+  const reported: unknown[] = []
+  guard.watch(clock, (error) => reported.push(error))
   const check = async (): Promise<void> => {
     clock.advance(2_000)
     // This check starts after the guard's own, so it also finishes after it.
@@ -46,9 +46,9 @@ t.test('the guard reports a loss once and leaves no timer', async (t) => {
   await check()
   rmSync(dir, { recursive: true })
   await check()
-  t.same(told, [], 'it may be back in a moment')
-  while (told.length === 0) await check()
-  t.match(told, [{ code: 'ERR_SKEIN_DIR_UNUSABLE' }])
+  t.same(reported, [], 'it may be back in a moment')
+  while (reported.length === 0) await check()
+  t.match(reported, [{ code: 'ERR_SKEIN_DIR_UNUSABLE' }])
   t.equal(clock.pending, 0)
   await guard.close()
 })

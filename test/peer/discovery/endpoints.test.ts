@@ -59,11 +59,11 @@ t.test('a watch’s changes add up to the list, and a single changed task causes
       rows.set('a', taskOf(9), 'ready')
       const endpoints = new PeerEndpoints(rows)
       const watch = endpoints.watch({ service: 'web' })
-      const told = new Map<string, Endpoint>()
+      const reported = new Map<string, Endpoint>()
       const read = async (): Promise<void> => {
         for (const { prev, next } of (await watch.next()).value ?? []) {
-          if (next !== undefined) told.set(next.task, next)
-          else if (prev !== undefined) told.delete(prev.task)
+          if (next !== undefined) reported.set(next.task, next)
+          else if (prev !== undefined) reported.delete(prev.task)
         }
       }
       await read()
@@ -74,7 +74,7 @@ t.test('a watch’s changes add up to the list, and a single changed task causes
         await read()
         const walks = rows.walks
         t.equal(walks, 1)
-        t.same([...told.values()].sort(bySlot), endpoints.list({ service: 'web' }))
+        t.same([...reported.values()].sort(bySlot), endpoints.list({ service: 'web' }))
         rows.walks = walks
       }
       endpoints.stop()

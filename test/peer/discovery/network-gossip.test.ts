@@ -403,9 +403,9 @@ t.test('a node that joins a network receives nothing about a node that left two 
   w.run(120_000)
   const late = await w.runTask(serviceA, 3, 'w3')
   t.ok(w.until(5_000, () => w.visibleTasks('w3', 'a-service').join() === [a2, late].join()) <= 500)
-  const told = w.rowsTo('w3', networkA).flatMap(({ message }) => (message.type === 'deltas' ? message.deltas : []))
+  const sent = w.rowsTo('w3', networkA).flatMap(({ message }) => (message.type === 'deltas' ? message.deltas : []))
   t.same(
-    told.filter(({ owner }) => owner === 'w1'),
+    sent.filter(({ owner }) => owner === 'w1'),
     [],
   )
   w.run(2_000)

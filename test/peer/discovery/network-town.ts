@@ -175,8 +175,8 @@ export class NetworkTown {
   /** Replaces the link between two nodes without a gap. */
   relink(a: string, b: string): void {
     for (const type of ['down', 'up'] as const) {
-      this.#tellOfLink(a, b, type)
-      this.#tellOfLink(b, a, type)
+      this.#emitLinkEvent(a, b, type)
+      this.#emitLinkEvent(b, a, type)
     }
   }
 
@@ -324,12 +324,12 @@ export class NetworkTown {
     for (const { id, linked } of this.#processes.values()) {
       for (const other of new Set([...linked, ...this.#processes.keys()])) {
         const isUp = this.#isLinked(id, other)
-        if (isUp !== linked.has(other)) this.#tellOfLink(id, other, isUp ? 'up' : 'down')
+        if (isUp !== linked.has(other)) this.#emitLinkEvent(id, other, isUp ? 'up' : 'down')
       }
     }
   }
 
-  #tellOfLink(id: string, node: string, type: 'up' | 'down'): void {
+  #emitLinkEvent(id: string, node: string, type: 'up' | 'down'): void {
     const { linked, observers } = this.#processes.get(id) as Process
     if (type === 'up') linked.add(node)
     else linked.delete(node)

@@ -10,16 +10,16 @@ const a: NetworkRef = { id: 'a', name: 'a' }
 const b: NetworkRef = { id: 'b', name: 'b' }
 
 function setUp(address = '10.0.0.1:7946') {
-  const told: string[] = []
+  const reported: string[] = []
   const rows: EndpointRow[] = []
   const own = new OwnEndpoints(address, {
-    attach: ({ id }) => told.push(`attach ${id}`),
-    detach: ({ id }) => told.push(`detach ${id}`),
+    attach: ({ id }) => reported.push(`attach ${id}`),
+    detach: ({ id }) => reported.push(`detach ${id}`),
     set: ({ id }, task, row) => {
-      told.push(`set ${id} ${task} ${row.state}`)
+      reported.push(`set ${id} ${task} ${row.state}`)
       rows.push(row)
     },
-    delete: ({ id }, task) => told.push(`delete ${id} ${task}`),
+    delete: ({ id }, task) => reported.push(`delete ${id} ${task}`),
   })
   const saw = (
     id: string,
@@ -32,61 +32,61 @@ function setUp(address = '10.0.0.1:7946') {
     own.saw({ ...task, spec: { ...task.spec, networks, env } } satisfies AssignedTask, { id, state, message: '' })
   }
   /** The sink's calls since the last check. */
-  const news = (): string[] => told.splice(0)
-  return { own, saw, news, rows }
+  const takeEvents = (): string[] => reported.splice(0)
+  return { own, saw, takeEvents, rows }
 }
 
 t.test(
   'a node belongs to a network from its first task there to the end of its last, and publishes rows for running tasks',
   async (t) => {
-    const { saw, news } = setUp()
+    const { saw, takeEvents } = setUp()
     saw('x', 'accepted', [a, b])
-    t.same(news(), ['attach a', 'attach b'], 'given, and not running yet')
+    t.same(takeEvents(), ['attach a', 'attach b'], 'given, and not running yet')
     saw('y', 'running', [a])
     saw('x', 'running', [a, b])
-    t.same(news(), ['set a y ready', 'set a x ready', 'set b x ready'])
+    t.same(takeEvents(), ['set a y ready', 'set a x ready', 'set b x ready'])
     saw('x', 'running', [a, b], 'shutdown')
-    t.same(news(), ['set a x draining', 'set b x draining'])
+    t.same(takeEvents(), ['set a x draining', 'set b x draining'])
     saw('x', 'shutdown', [a, b], 'shutdown')
-    t.same(news(), ['delete a x', 'delete b x', 'detach b'])
+    t.same(takeEvents(), ['delete a x', 'delete b x', 'detach b'])
     saw('y', 'failed', [a])
-    t.same(news(), ['delete a y', 'detach a'])
+    t.same(takeEvents(), ['delete a y', 'detach a'])
   },
 )
 
 t.test('a task’s end is reported once; forgetting a live task also ends it', async (t) => {
-  const { own, saw, news } = setUp()
+  const { own, saw, takeEvents } = setUp()
   saw('x', 'running', [a])
   saw('x', 'complete', [a])
-  news()
+  takeEvents()
   saw('x', 'complete', [a], 'remove')
   own.gone('x')
-  t.same(news(), [])
+  t.same(takeEvents(), [])
   saw('y', 'running', [a])
   own.gone('y')
-  t.same(news(), ['attach a', 'set a y ready', 'delete a y', 'detach a'])
+  t.same(takeEvents(), ['attach a', 'set a y ready', 'delete a y', 'detach a'])
 })
 
 t.test('a task found ended at a restart detaches its network, unless another task uses it', async (t) => {
-  const { saw, news } = setUp()
+  const { saw, takeEvents } = setUp()
   saw('x', 'failed', [a])
-  t.same(news(), ['detach a'])
+  t.same(takeEvents(), ['detach a'])
   saw('y', 'running', [b])
-  news()
+  takeEvents()
   saw('z', 'failed', [b])
-  t.same(news(), [])
+  t.same(takeEvents(), [])
 })
 
 t.test('all remaining endpoints are republished when the node’s address changes', async (t) => {
-  const { own, saw, news, rows } = setUp()
+  const { own, saw, takeEvents, rows } = setUp()
   saw('x', 'running', [a, b])
   saw('y', 'running', [a])
   saw('z', 'accepted', [a])
   saw('y', 'failed', [a])
-  news()
+  takeEvents()
   rows.length = 0
   own.moved('10.0.0.2:7946')
-  t.same(news(), ['set a x ready', 'set b x ready'])
+  t.same(takeEvents(), ['set a x ready', 'set b x ready'])
   saw('z', 'running', [a])
   t.same([...new Set(rows.map(({ host }) => host))], ['10.0.0.2'])
 })

@@ -110,17 +110,18 @@ export function simulateFounding(o: SimOptions): SimResult {
         durably(target, memory, () => {
           if (!isSelf && !travels(to, process.at)) return
           after(isSelf ? 0 : latencyMs(), () => {
-            if (process.up && process.start === start) carryOut(process, process.core.heard(who, answer, nowMs))
+            if (process.up && process.start === start) carryOut(process, process.core.onResponse(who, answer, nowMs))
           })
         })
       })
     }
   }
 
-  const carryOut = (process: Process, { memory, request: wish, make, outcome }: Effects<Value>): void => {
+  const carryOut = (process: Process, { memory, request: outgoing, make, outcome }: Effects<Value>): void => {
     const { start } = process
     durably(process, memory, () => {
-      for (const { address } of wish?.to ?? []) request(process, Number(address.slice(1)), wish?.question as Question<Value>)
+      for (const { address } of outgoing?.to ?? [])
+        request(process, Number(address.slice(1)), outgoing?.question as Question<Value>)
       if (make !== undefined) {
         after(5 + below(random, 200), () => {
           if (!process.up || process.start !== start) return

@@ -76,10 +76,10 @@ t.test('founders whose answers are slower than a first ballot still found a clus
         if (request?.to.includes(from.self)) due.push({ atMs: nowMs + responseMs, from, question: request.question })
       if (make !== undefined) carryOut(proposer.made(make.ballot, 'cluster'))
     }
-    proposer.heard(other.self, { type: 'present' }, nowMs)
+    proposer.onResponse(other.self, { type: 'present' }, nowMs)
     carryOut(proposer.tick(nowMs))
     for (const { from, question } of due.filter(({ atMs }) => atMs === nowMs))
-      carryOut(proposer.heard(from.self, from.handleRequest(question).answer, nowMs))
+      carryOut(proposer.onResponse(from.self, from.handleRequest(question).answer, nowMs))
   }
   t.same(proposer.outcome, { type: 'decided', value: 'cluster' })
 })

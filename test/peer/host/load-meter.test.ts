@@ -9,7 +9,7 @@ t.test(
   'load is published when it changes by more than a tenth, at most every ten seconds, and at least once a minute',
   async (t) => {
     const clock = new ManualClock()
-    const told: LoadRow[] = []
+    const published: LoadRow[] = []
     let busyPart = 0
     const times = { busy: 0, total: 0 }
     let tasks = 0
@@ -23,24 +23,24 @@ t.test(
       memoryFreeBytes: () => 1_000,
       unreserved: () => ({ unreservedCpuNanos: 1, unreservedMemoryBytes: 1, tasks }),
       health: () => ({}),
-      tell: (load) => told.push(load),
+      publish: (load) => published.push(load),
     })
     meter.start()
     clock.advance(2_000 + 9 * 60_000)
-    t.equal(told.length, 10, 'quiet: once a minute')
-    t.match(told.at(-1), { cpu: 0, lagMs: 0, count: 10 })
+    t.equal(published.length, 10, 'quiet: once a minute')
+    t.match(published.at(-1), { cpu: 0, lagMs: 0, count: 10 })
     busyPart = 1
     clock.advance(8_000)
-    t.equal(told.length, 10, 'not so soon again')
+    t.equal(published.length, 10, 'not so soon again')
     clock.advance(2_000)
-    t.equal(told.length, 11)
+    t.equal(published.length, 11)
     clock.advance(60_000)
-    t.ok((told.at(-1)?.cpu ?? 0) > 0.95, 'the average converges')
-    const before = told.length
+    t.ok((published.at(-1)?.cpu ?? 0) > 0.95, 'the average converges')
+    const before = published.length
     tasks = 3
     clock.advance(2_000)
-    t.equal(told.length, before + 1)
-    t.equal(told.at(-1)?.tasks, 3, 'a new task is published at once')
+    t.equal(published.length, before + 1)
+    t.equal(published.at(-1)?.tasks, 3, 'a new task is published at once')
     meter.stop()
     t.equal(clock.pending, 0)
   },
@@ -49,7 +49,7 @@ t.test(
 t.test('background noise on an idle machine is not published', async (t) => {
   const clock = new ManualClock()
   const random = seededRandom(7)
-  const told: LoadRow[] = []
+  const published: LoadRow[] = []
   const times = { busy: 0, total: 0 }
   const meter = new LoadMeter({
     clock,
@@ -61,29 +61,29 @@ t.test('background noise on an idle machine is not published', async (t) => {
     memoryFreeBytes: () => 8e9 * (0.97 + 0.06 * random()),
     unreserved: () => ({ unreservedCpuNanos: 1, unreservedMemoryBytes: 1, tasks: 1 }),
     health: () => ({}),
-    tell: (load) => told.push(load),
+    publish: (load) => published.push(load),
   })
   meter.start()
   clock.advance(30 * 60_000)
-  t.ok(told.length <= 32, `${told.length} statements in half an hour: one a minute, and one while the average came up`)
+  t.ok(published.length <= 32, `${published.length} statements in half an hour: one a minute, and one while the average came up`)
   meter.stop()
 })
 
 t.test('late timers are reported as lag', async (t) => {
   const clock = new ManualClock()
-  const told: LoadRow[] = []
+  const published: LoadRow[] = []
   const meter = new LoadMeter({
     clock,
     cpuTimes: () => ({ busy: 0, total: 0 }),
     memoryFreeBytes: () => 1,
     unreserved: () => ({ unreservedCpuNanos: 1, unreservedMemoryBytes: 1, tasks: 0 }),
     health: () => ({}),
-    tell: (load) => told.push(load),
+    publish: (load) => published.push(load),
   })
   meter.start()
   clock.advance(2_000)
   clock.stall(12_000)
-  t.ok((told.at(-1)?.lagMs ?? 0) >= 300, JSON.stringify(told.at(-1)))
+  t.ok((published.at(-1)?.lagMs ?? 0) >= 300, JSON.stringify(published.at(-1)))
   meter.stop()
 })
 

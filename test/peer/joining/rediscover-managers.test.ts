@@ -38,8 +38,8 @@ function setUp(names: string[] | undefined, manager?: { leaderNode(): string | u
     clock,
     manager: () => manager,
     managers: () => managers,
-    heard: (news) => {
-      managers = news
+    onManagers: (latest) => {
+      managers = latest
     },
   })
   /** Advances the clock and lets the triggered work finish. */

@@ -6,7 +6,7 @@ import type { LinkEvent, LinkPool } from '../../../lib/overlay/transport/index.j
 import { StartupWatch } from '../../../lib/peer/joining/startup-watch.js'
 import { fakeClock } from '../../frontends/cli/fake-deps.js'
 
-function standing() {
+function setUp() {
   const clock = fakeClock()
   const messages: string[] = []
   const stop = new AbortController()
@@ -16,24 +16,24 @@ function standing() {
   const [runningSinceMs, isManager] = [() => state.runningSinceMs, () => state.isManager]
   const stopping = stop.signal
   const subject = new StartupWatch({ node: 'me', clock, logger, stopping, runningSinceMs, isManager, managers: () => managers })
-  let tell: (event: LinkEvent) => void = () => undefined
+  let notify: (event: LinkEvent) => void = () => undefined
   const pool: Pick<LinkPool, 'observe'> = {
     observe: (observer) => {
-      tell = observer
+      notify = observer
       return () => undefined
     },
   }
   subject.watch(pool as LinkPool)
   const missed = (error: SkeinError, node = 'm2'): void =>
-    tell({ type: 'missed', node, address: 'a:1', evidence: 'closed', error } as LinkEvent)
-  const linked = (node: string): void => tell({ type: 'up', node } as LinkEvent)
+    notify({ type: 'missed', node, address: 'a:1', evidence: 'closed', error } as LinkEvent)
+  const linked = (node: string): void => notify({ type: 'up', node } as LinkEvent)
   return { subject, clock, messages, stop, missed, linked, state }
 }
 
 const removed = (node: string) => new SkeinError('ERR_SKEIN_REMOVED', `node ${node} was removed`, { node })
 
 t.test('a wait periodically logs its goal and its obstacle until it ends', async (t) => {
-  const { subject, clock, messages, missed } = standing()
+  const { subject, clock, messages, missed } = setUp()
   const done = deferred()
   const waited = subject.waitFor('a leader is known', done.promise)
   clock.advance(4_000)
@@ -48,7 +48,7 @@ t.test('a wait periodically logs its goal and its obstacle until it ends', async
 })
 
 t.test('the wait fails when a manager reports that this node was removed, but not for another node', async (t) => {
-  const { subject, missed } = standing()
+  const { subject, missed } = setUp()
   const waited = subject.waitFor('a leader is known', deferred().promise)
   missed(removed('m2'))
   missed(removed('me'))
@@ -57,7 +57,7 @@ t.test('the wait fails when a manager reports that this node was removed, but no
 })
 
 t.test('the wait fails when a manager reports a duplicate of this node', async (t) => {
-  const { subject, missed } = standing()
+  const { subject, missed } = setUp()
   const waited = subject.waitFor('a leader is known', deferred().promise)
   missed(new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as node me', { kind: 'node', name: 'me' }))
   await t.rejects(waited, { code: 'ERR_SKEIN_ALREADY_EXISTS' })
@@ -72,7 +72,7 @@ t.test(
       { isManager: false, ranMs: 60_000, code: 'ERR_SKEIN_REMOVED' },
     ]
     for (const { isManager, ranMs, code } of ends) {
-      const { subject, clock, missed, state } = standing()
+      const { subject, clock, missed, state } = setUp()
       Object.assign(state, { runningSinceMs: clock.now(), isManager })
       clock.advance(ranMs)
       missed(new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as node me', { kind: 'node', name: 'me' }))
@@ -83,7 +83,7 @@ t.test(
 )
 
 t.test('the wait fails only when a majority of managers rejects the certificate’s root', async (t) => {
-  const { subject, missed, linked } = standing()
+  const { subject, missed, linked } = setUp()
   let isOver = false
   const waited = subject.waitFor('a session with the leader', deferred().promise).finally(() => {
     isOver = true
@@ -99,7 +99,7 @@ t.test('the wait fails only when a majority of managers rejects the certificate�
 })
 
 t.test('unauthenticated rejections of its root do not stop a running peer', async (t) => {
-  const { subject, clock, missed, state, stop } = standing()
+  const { subject, clock, missed, state, stop } = setUp()
   state.runningSinceMs = clock.now()
   const promoted = subject.waitFor('a leader is known', deferred().promise)
   let isOver = false
@@ -115,11 +115,11 @@ t.test('unauthenticated rejections of its root do not stop a running peer', asyn
 })
 
 t.test('a stopped wait rejects with the peer’s failure, if there was one', async (t) => {
-  const quiet = standing()
+  const quiet = setUp()
   const waited = quiet.subject.waitFor('a leader is known', deferred().promise)
   quiet.stop.abort()
   await t.rejects(waited, { code: 'ERR_SKEIN_STOPPED' })
-  const failing = standing()
+  const failing = setUp()
   const failed = failing.subject.waitFor('a leader is known', deferred().promise)
   failing.subject.fail(removed('me'))
   failing.stop.abort()
@@ -128,7 +128,7 @@ t.test('a stopped wait rejects with the peer’s failure, if there was one', asy
 })
 
 t.test('the remedy for an unknown key is logged only if the key stays unknown', async (t) => {
-  const { subject, clock, messages, missed } = standing()
+  const { subject, clock, messages, missed } = setUp()
   const done = deferred()
   const waited = subject.waitFor('a leader is known', done.promise)
   const rejected = new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'join again with an empty directory', { reason: 'retired-root' })

@@ -47,7 +47,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
   )
   const state = { leading: false, dials: 0, adopted: 0, issued: 0 }
   const dialled = new Set<string>()
-  let news = deferred()
+  let changed = deferred()
   const manager = {
     get leading() {
       return state.leading
@@ -66,7 +66,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
     waitForChange: async (_ms: number, signal?: AbortSignal) => {
       const over = deferred()
       signal?.addEventListener('abort', () => over.resolve(), { once: true })
-      await Promise.race([news.promise, over.promise])
+      await Promise.race([changed.promise, over.promise])
     },
   } as unknown as Manager
   const pool = {
@@ -140,8 +140,8 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
   }
   const lead = (): void => {
     state.leading = true
-    news.resolve()
-    news = deferred()
+    changed.resolve()
+    changed = deferred()
   }
   return { clock, own, certificate, state, dialled, isTaken, until, pass, lead }
 }

@@ -94,11 +94,11 @@ t.test('a change is saved within a second; under constant change, larger groups 
 
 t.test('a suspicion, or a member that is slow for a while, writes nothing', async (t) => {
   const { clock, file, writes } = setUp()
-  for (const type of ['suspect', 'degraded'] as const) file.heard(type)
+  for (const type of ['suspect', 'degraded'] as const) file.onEvent(type)
   t.equal(clock.pending, 0)
   for (const type of ['joined', 'alive', 'failed', 'left', 'updated'] as const) {
     const before = writes.length
-    file.heard(type)
+    file.onEvent(type)
     clock.advance(10_000)
     await flush()
     t.equal(writes.length, before + 1, type)

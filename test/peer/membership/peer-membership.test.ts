@@ -276,25 +276,25 @@ t.test('a removed node stays out, despite messages from itself or from uninforme
   const town = new Town(t)
   await town.form(7)
   const [removed] = town.residents.slice(-1) as [Resident]
-  const [told, untold] = [town.residents.slice(0, 4), town.residents.slice(4, 6)]
-  const tell = (all: readonly Resident[]): void => {
+  const [notified, unnotified] = [town.residents.slice(0, 4), town.residents.slice(4, 6)]
+  const notify = (all: readonly Resident[]): void => {
     for (const { membership } of all) membership.remove([removed.node])
   }
-  const refusing = new Set(told.map(({ name }) => name))
+  const refusing = new Set(notified.map(({ name }) => name))
   const returns: string[] = []
-  for (const { name, membership } of [...told, ...untold])
+  for (const { name, membership } of [...notified, ...unnotified])
     membership.observe(() => {
       if (refusing.has(name) && membership.member(removed.node) !== undefined) returns.push(name)
     })
-  tell(told)
+  notify(notified)
   await town.pass(10_000)
-  for (const { membership } of untold) t.equal(membership.member(removed.node)?.state, 'alive', 'uninformed peers keep it')
-  for (const { name } of untold) refusing.add(name)
-  tell(untold)
+  for (const { membership } of unnotified) t.equal(membership.member(removed.node)?.state, 'alive', 'uninformed peers keep it')
+  for (const { name } of unnotified) refusing.add(name)
+  notify(unnotified)
   await town.pass(10_000)
   t.same(returns, [], 'it is never back where it is refused')
-  for (const { membership } of [...told, ...untold]) t.equal(membership.member(removed.node), undefined)
-  t.ok(town.isOne([...told, ...untold]))
+  for (const { membership } of [...notified, ...unnotified]) t.equal(membership.member(removed.node), undefined)
+  t.ok(town.isOne([...notified, ...unnotified]))
 })
 
 for (const datagrams of ['on', 'off'] as const) {

@@ -40,7 +40,7 @@ function worker(node: string, known = managers, clock = new ManualClock(), manag
         kept.get(to)?.delete(user)
         if (kept.get(to)?.size === 0) kept.delete(to)
       },
-      doubt: (to) => void doubted.push(to),
+      suspect: (to) => void doubted.push(to),
       link: (to) => (kept.has(to) && !dead.has(to) ? ({} as never) : undefined),
       observe: (observer) => {
         observers.add(observer)
@@ -233,10 +233,10 @@ t.test('a worker returns to its home manager over a stable link, keeping its ses
   lose(preferred)
   const { found, manager } = await open()
   t.equal(manager, away)
-  const told: unknown[] = []
+  const reported: unknown[] = []
   const over = new AbortController()
   const reading = (async () => {
-    for await (const each of found.api.assignments('worker1', 's', over.signal)) told.push(each)
+    for await (const each of found.api.assignments('worker1', 's', over.signal)) reported.push(each)
   })()
   reading.catch(() => undefined)
   await pass(clock, settleMs + spreadMs + 20_000)
@@ -251,7 +251,7 @@ t.test('a worker returns to its home manager over a stable link, keeping its ses
   await found.api.beat('worker1', 's')
   t.equal(requests.at(-1), `${preferred} session.beat`)
   t.same(streams, [away, preferred])
-  t.same(told, [{ from: away }, { from: preferred }])
+  t.same(reported, [{ from: away }, { from: preferred }])
   lose(preferred)
   t.equal(found.closed.aborted, true, 'and now it ends with that link')
   over.abort()
@@ -440,7 +440,7 @@ t.test('a standby link to a demoted manager is replaced', async (t) => {
     known.findIndex(({ node }) => node === standby),
     1,
   )
-  finder.heardManagers()
+  finder.onManagersChanged()
   clock.advance(2_000)
   t.same(links(), { [manager]: 'session', [third]: 'standby' })
 })

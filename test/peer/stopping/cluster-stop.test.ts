@@ -1,21 +1,21 @@
 import t from 'tap'
-import { isDeserted, whenDeserted } from '../../../lib/peer/stopping/cluster-stop.js'
+import { isQuorumGone, whenQuorumGone } from '../../../lib/peer/stopping/cluster-stop.js'
 
 function cluster(left: readonly string[], voters: readonly string[] | undefined, managers: readonly string[] = ['a', 'b', 'c']) {
   const gone = new Set(left)
-  let tell = (): void => undefined
+  let notify = (): void => undefined
   const membership = {
     member: (node: string) => ({ state: gone.has(node) ? 'left' : node === 'silent' ? 'failed' : 'alive' }) as never,
     observe: (changed: () => void) => {
-      tell = changed
+      notify = changed
       return () => {
-        tell = () => undefined
+        notify = () => undefined
       }
     },
   }
   const leave = (node: string): void => {
     gone.add(node)
-    tell()
+    notify()
   }
   return { deps: { membership, voters: () => voters, managers: () => managers }, leave }
 }
@@ -34,21 +34,21 @@ t.test('a cluster is deserted once half of the voters have left, or, for a worke
     [[], undefined, [], false],
   ]
   for (const [left, voters, managers, is] of rows)
-    t.equal(isDeserted(cluster(left, voters, managers).deps), is, JSON.stringify({ left, voters, managers }))
+    t.equal(isQuorumGone(cluster(left, voters, managers).deps), is, JSON.stringify({ left, voters, managers }))
   t.end()
 })
 
 t.test('the callback runs when the quorum is lost, or at once if it already was', (t) => {
-  let told = 0
+  let notified = 0
   const { deps, leave } = cluster(['a'], ['a', 'b', 'c'])
-  const undo = whenDeserted(deps, () => told++)
-  t.equal(told, 0)
+  const undo = whenQuorumGone(deps, () => notified++)
+  t.equal(notified, 0)
   leave('b')
-  t.equal(told, 1)
+  t.equal(notified, 1)
   undo()
   leave('c')
-  t.equal(told, 1)
-  whenDeserted(deps, () => told++)()
-  t.equal(told, 2)
+  t.equal(notified, 1)
+  whenQuorumGone(deps, () => notified++)()
+  t.equal(notified, 2)
   t.end()
 })

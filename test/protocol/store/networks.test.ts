@@ -132,9 +132,9 @@ t.test('networks pass through a snapshot; specs written before there were any be
 
 t.test('watchers see networks being created and removed', async (t) => {
   const { submit, store } = await setUp()
-  const told: unknown[] = []
-  store.onChange((changes) => told.push(...changes.map(({ type, kind }) => `${type} ${kind}`)))
+  const reported: unknown[] = []
+  store.onChange((changes) => reported.push(...changes.map(({ type, kind }) => `${type} ${kind}`)))
   await submit(front)
   await submit({ op: 'network.remove', id })
-  t.same(told, ['set network', 'removed network'])
+  t.same(reported, ['set network', 'removed network'])
 })

@@ -81,13 +81,13 @@ const electionMs = 1_000
 const options = resolveAutopilotOptions({ voters: 3, stableMs: 5_000, deadMs: 20_000 }, electionMs)
 const typeOf = { promote: 'v', demote: 'l', remove: 'r' } as const
 
-interface Fate {
+interface Behaviour {
   /** The time from which it is silent, and until when. */
   readonly silentFromMs: number
   readonly silentForMs: number
 }
 
-const fate = fc.record({
+const behaviour = fc.record({
   silentFromMs: fc.integer({ min: 0, max: 500_000 }),
   silentForMs: fc.oneof(fc.integer({ min: 1_000, max: 40_000 }), fc.constant(Number.POSITIVE_INFINITY)),
 })
@@ -95,16 +95,16 @@ const fate = fc.record({
 t.test('no step loses the quorum, and dead voters are replaced while learners remain', async (t) => {
   let replaced = 0
   fc.assert(
-    fc.property(fc.array(fate, { minLength: 4, maxLength: 6 }), (fates) => {
+    fc.property(fc.array(behaviour, { minLength: 4, maxLength: 6 }), (behaviours) => {
       // Peer 1 leads and lives; 2 and 3 vote; the others learn.
-      const fateOf = (id: RaftId): Fate | undefined => fates[id - 2]
+      const behaviourOf = (id: RaftId): Behaviour | undefined => behaviours[id - 2]
       const isUp = (id: RaftId, nowMs: number): boolean => {
-        const own = fateOf(id)
+        const own = behaviourOf(id)
         return own === undefined || nowMs < own.silentFromMs || nowMs >= own.silentFromMs + own.silentForMs
       }
       let now = conf(
         [1, 2, 3],
-        fates.slice(2).map((_, i) => i + 4),
+        behaviours.slice(2).map((_, i) => i + 4),
       )
       const removed = new Set<RaftId>()
       const health = new Health({ lagEntriesMax: 10, lateMs: 1_000 })
@@ -120,8 +120,8 @@ t.test('no step loses the quorum, and dead voters are replaced while learners re
         if (step === undefined) continue
         const next = changeSimply(now, [{ type: typeOf[step.act], nodeId: step.id }])
         // A member that went silent less than an election timeout ago still counts as healthy.
-        const believed = next.voters.filter((id) => isUp(id, nowMs) || nowMs - (heard[id] ?? 0) <= electionMs)
-        if (believed.length * 2 <= next.voters.length || removed.has(step.id)) return false
+        const presumedAlive = next.voters.filter((id) => isUp(id, nowMs) || nowMs - (heard[id] ?? 0) <= electionMs)
+        if (presumedAlive.length * 2 <= next.voters.length || removed.has(step.id)) return false
         if (step.act === 'remove') removed.add(step.id)
         now = next
       }

@@ -14,14 +14,14 @@ export type MemberRequest =
   | { readonly type: 'add-learner'; readonly id: number }
   | { readonly type: 'add'; readonly add: number }
 
-export type Tell =
+export type ChildMessage =
   | { readonly type: 'frame'; readonly to: number; readonly frame: string }
   | { readonly type: 'members'; readonly voters: readonly number[]; readonly learners: readonly number[] }
   | { readonly type: 'leads'; readonly term: number }
   | { readonly type: 'answer'; readonly value: number }
 
 const { id, dir, bootstrap } = JSON.parse(process.argv[2] ?? '') as MemberOptions
-const tell = (message: Tell): void => void process.send?.(message)
+const sendToParent = (message: ChildMessage): void => void process.send?.(message)
 const raft = await Raft.open({
   id,
   dir,
@@ -32,15 +32,15 @@ const raft = await Raft.open({
   autopilot: { voters: 3, stableMs: 200, deadMs: 1_000 },
   transport: {
     send: (to, frame) => {
-      tell({ type: 'frame', to, frame: Buffer.from(frame).toString('base64') })
+      sendToParent({ type: 'frame', to, frame: Buffer.from(frame).toString('base64') })
       return true
     },
     sendSnapshotPiece: () => Promise.reject(new Error('no snapshots here')),
   },
 })
 raft.observe((event) => {
-  if (event.type === 'conf') tell({ type: 'members', voters: event.conf.voters, learners: event.conf.learners })
-  else if (event.role === 'leader') tell({ type: 'leads', term: event.term })
+  if (event.type === 'conf') sendToParent({ type: 'members', voters: event.conf.voters, learners: event.conf.learners })
+  else if (event.role === 'leader') sendToParent({ type: 'leads', term: event.term })
 })
 
 process.on('message', (message: MemberRequest) => {
@@ -49,10 +49,10 @@ process.on('message', (message: MemberRequest) => {
       raft.receive(message.from, Buffer.from(message.frame, 'base64'))
       return
     case 'add-learner':
-      void raft.addLearner(message.id).then(() => tell({ type: 'answer', value: message.id }))
+      void raft.addLearner(message.id).then(() => sendToParent({ type: 'answer', value: message.id }))
       return
     case 'add':
-      void raft.apply({ add: message.add }).then((value) => tell({ type: 'answer', value }))
+      void raft.apply({ add: message.add }).then((value) => sendToParent({ type: 'answer', value }))
   }
 })
 process.on('disconnect', () => process.exit())

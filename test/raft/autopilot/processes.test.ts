@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
-import type { MemberOptions, MemberRequest, Tell } from './member-process.js'
+import type { ChildMessage, MemberOptions, MemberRequest } from './member-process.js'
 
 const program = fileURLToPath(new URL('member-process.js', import.meta.url))
 
@@ -22,14 +22,14 @@ class Processes {
     const { id } = options
     const child = fork(program, [JSON.stringify(options)])
     this.#children.set(id, child)
-    child.on('message', (message: Tell) => {
+    child.on('message', (message: ChildMessage) => {
       if (message.type === 'frame') this.#send(message.to, { type: 'frame', from: id, frame: message.frame })
       else this.#hear(id, message)
       for (const check of [...this.#checks]) check()
     })
   }
 
-  #hear(from: number, message: Exclude<Tell, { type: 'frame' }>): void {
+  #hear(from: number, message: Exclude<ChildMessage, { type: 'frame' }>): void {
     if (message.type === 'answer') this.#response.resolve(message.value)
     if (message.type === 'leads' && message.term > this.#term) [this.leader, this.#term] = [from, message.term]
     if (message.type === 'members' && from === this.leader) ({ voters: this.voters, learners: this.learners } = message)

@@ -94,18 +94,18 @@ t.test(
 )
 
 t.test('an acknowledgement moves match up, never down, and next ahead of it', (t) => {
-  const rows: [index: number, news: boolean, match: number, next: number][] = [
+  const rows: [index: number, isUpdated: boolean, match: number, next: number][] = [
     [2, false, 3, 5],
     [3, false, 3, 5],
     [4, true, 4, 5],
     [5, true, 5, 6],
     [9, true, 9, 10],
   ]
-  for (const [index, news, match, next] of rows) {
+  for (const [index, isUpdated, match, next] of rows) {
     const peer = progress(3, 5)
     peer.appendPaused = true
-    t.equal(peer.maybeUpdate(index), news, `acknowledged ${index}`)
-    t.match(peer, { match, next, appendPaused: !news })
+    t.equal(peer.maybeUpdate(index), isUpdated, `acknowledged ${index}`)
+    t.match(peer, { match, next, appendPaused: !isUpdated })
   }
   t.end()
 })
@@ -117,7 +117,7 @@ t.test('a refusal moves next back to where the logs may meet, never to what is k
     next: number,
     rejected: number,
     hint: number,
-    news: boolean,
+    isUpdated: boolean,
     next: number,
   ]
   const rows: Row[] = [
@@ -133,7 +133,7 @@ t.test('a refusal moves next back to where the logs may meet, never to what is k
     ['probe', 0, 10, 9, 0, true, 1],
     ['probe', 4, 10, 9, 1, true, 5],
   ]
-  for (const [state, match, next, rejected, hint, news, expected] of rows) {
+  for (const [state, match, next, rejected, hint, isUpdated, expected] of rows) {
     const peer = progress(match, next)
     if (state === 'replicate') {
       peer.becomeReplicate()
@@ -141,7 +141,7 @@ t.test('a refusal moves next back to where the logs may meet, never to what is k
     }
     t.equal(
       peer.maybeDecreaseTo(rejected, hint),
-      news,
+      isUpdated,
       `${state}, match ${match}, next ${next}: refused ${rejected}, hint ${hint}`,
     )
     t.equal(peer.next, expected)

@@ -267,7 +267,7 @@ for (const [method, code] of [
         return systemError(code, method)
       }
       let acknowledged = 0
-      const told = await open(files)
+      const opened = await open(files)
         .then(({ disk }) => work(disk, (count) => (acknowledged = count)))
         .then(
           () => undefined,
@@ -275,9 +275,9 @@ for (const [method, code] of [
         )
       if (failed === undefined) break
       failures++
-      if (!isSkeinError(told, 'ERR_SKEIN_STORAGE')) return void t.fail(`${failed.path}: ${String(told)}`)
-      if (!told.message.includes(dir) || !/[Cc]heck the disk|free some space there/.test(told.message))
-        t.fail(`an unhelpful error: ${told.message}`)
+      if (!isSkeinError(opened, 'ERR_SKEIN_STORAGE')) return void t.fail(`${failed.path}: ${String(opened)}`)
+      if (!opened.message.includes(dir) || !/[Cc]heck the disk|free some space there/.test(opened.message))
+        t.fail(`an unhelpful error: ${opened.message}`)
       for (const after of [files.copy(), files.afterPowerCut(seededRandom(skip))]) {
         const { contents, disk } = await open(after)
         const last = contents.entries.at(-1)?.index ?? contents.snapshot?.index ?? 0
@@ -307,10 +307,10 @@ for (const [method, code] of [
         failed = operation
         return Object.assign(systemError(code, method), { path: operation.path })
       }
-      const told = await open(damaged).catch((error: unknown) => error)
+      const opened = await open(damaged).catch((error: unknown) => error)
       if (failed === undefined) break
       failures++
-      t.match(told, { code: 'ERR_SKEIN_STORAGE', detail: { file: failed.path, syscall: method } })
+      t.match(opened, { code: 'ERR_SKEIN_STORAGE', detail: { file: failed.path, syscall: method } })
       damaged.fault = () => undefined
       const again = await openAndCheck(damaged)
       t.match(again, { kind: 'opened', entries: 8 })

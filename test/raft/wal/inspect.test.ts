@@ -116,9 +116,9 @@ t.test(
           )
           if (opened === 'opened') seen.fine++
           else seen.damaged++
-          const isTold =
+          const isReported =
             damage.length > 0 && damage.every((each) => each.file.startsWith(dir) && each.lost !== '' && each.remedy !== '')
-          return opened === 'opened' ? damage.length === 0 : isTold
+          return opened === 'opened' ? damage.length === 0 : isReported
         },
       ),
       { numRuns: 150, seed: 7 },

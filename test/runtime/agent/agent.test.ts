@@ -374,8 +374,8 @@ t.test('stop leaves the session, stops all tasks concurrently, reports them, the
   t.equal(driver.closed, 1)
   const ends = [...tasks, aTask('web.4.1')].map(({ id }) => ({ id, state: 'shutdown', message: 'the peer stopped' }))
   t.match(agent.tasks(), ends)
-  const told = ends.map(({ id }) => manager.reportOf(id))
-  t.match(told, ends, 'the tasks are reported as stopped, not failed')
+  const reported = ends.map(({ id }) => manager.reportOf(id))
+  t.match(reported, ends, 'the tasks are reported as stopped, not failed')
   t.equal(await agent.ended, undefined)
   const writes = storage.writes
   await agent.stop()
@@ -476,7 +476,7 @@ t.test('stop waits for no answer once too few managers remain to give one', asyn
     await settle()
     manager[gate] = deferred()
     const last = new AbortController()
-    const stopped = agent.stop({ unheard: last.signal })
+    const stopped = agent.stop({ quorumGone: last.signal })
     await settle()
     last.abort()
     await stopped

@@ -6,13 +6,14 @@ import { aTask, complete, incremental, settle } from './fakes.js'
 
 /** Records each notification: the desired state unless it is `running`, and the observed state. */
 function listener(): { readonly witness: TaskWitness; changes(): string[] } {
-  const told: string[] = []
+  const reported: string[] = []
   return {
     witness: {
-      saw: ({ id, desired }, { state }) => told.push(desired === 'running' ? `${id} ${state}` : `${id} ${state}, to ${desired}`),
-      gone: (id) => told.push(`${id} gone`),
+      saw: ({ id, desired }, { state }) =>
+        reported.push(desired === 'running' ? `${id} ${state}` : `${id} ${state}, to ${desired}`),
+      gone: (id) => reported.push(`${id} gone`),
     },
-    changes: () => told.splice(0),
+    changes: () => reported.splice(0),
   }
 }
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { addressMatcher, isAddressRange } from '../../../lib/model/traffic/address-ranges.js'
-import { believedClient } from '../../../lib/runtime/ingress/proxy/http/forwarded.js'
+import { forwardedClient } from '../../../lib/runtime/ingress/proxy/http/forwarded.js'
 import { parseProxyHeader, proxyHeader } from '../../../lib/runtime/ingress/proxy/proxy-protocol.js'
 
 const seeded = { seed: 1, numRuns: 300 }
@@ -82,15 +82,15 @@ t.test('the client is the last address that is not a trusted proxy', async (t) =
       { address: '2001:db8::1', scheme: 'https', authority: 'a.test' },
     ],
   ] as const) {
-    t.has(believedClient(sent, origin, isTrusted), expected, JSON.stringify(sent))
+    t.has(forwardedClient(sent, origin, isTrusted), expected, JSON.stringify(sent))
     const stranger = { ...origin, isTrusted: false }
-    t.equal(believedClient(sent, stranger, isTrusted), stranger)
+    t.equal(forwardedClient(sent, stranger, isTrusted), stranger)
   }
   const items = fc
     .array(fc.oneof(fc.string(), fc.ipV4(), fc.ipV6(), fc.constantFrom('for=', ';', ',', '"', '[', ']', '%')))
     .map((all) => all.join(''))
   const check = fc.property(fc.constantFrom('forwarded', 'x-forwarded-for', 'x-real-ip'), items, (name, value) =>
-    isAddressRange(believedClient({ [name]: value }, origin, isTrusted).address),
+    isAddressRange(forwardedClient({ [name]: value }, origin, isTrusted).address),
   )
   t.doesNotThrow(() => fc.assert(check, seeded), 'the address is always an address')
 })

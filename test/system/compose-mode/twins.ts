@@ -98,8 +98,8 @@ export class Project {
     this.#story.push(line)
     const outcomes = await Promise.all(this.#sides.map((side) => run(side, line)))
     const displayed = outcomes.map(({ code, stdout }) => ({ code, ...(prints !== undefined && { stdout }) }))
-    const told = { story: this.#story, output: outcomes.map(({ stdout, stderr }) => stdout + stderr) }
-    if (prints !== undefined) this.#t.equal(outcomes[1]?.stdout, prints, `Compose: ${line}`, told)
+    const diagnostics = { story: this.#story, output: outcomes.map(({ stdout, stderr }) => stdout + stderr) }
+    if (prints !== undefined) this.#t.equal(outcomes[1]?.stdout, prints, `Compose: ${line}`, diagnostics)
     let states: (string | { readonly seen: object; readonly ids: ReadonlyMap<string, string> })[] = []
     const seen = () => states.map((state) => (typeof state === 'string' ? state : state.seen))
     // Compose returns before its containers have written anything.
@@ -111,7 +111,7 @@ export class Project {
     await eventually('both agree', async () => (await agree()) || sleep(500, false), 90_000).catch(() => undefined)
     for (const [at, state] of states.entries())
       for (const [name, id] of typeof state === 'string' ? [] : state.ids) this.#sides[at]?.known.set(name, id)
-    return this.#t.strictSame([displayed[0], seen()[0]], [displayed[1], seen()[1]], line, told)
+    return this.#t.strictSame([displayed[0], seen()[0]], [displayed[1], seen()[1]], line, diagnostics)
   }
 
   async steps(lines: readonly (string | readonly [string, string] | Outage | (() => unknown))[]): Promise<void> {

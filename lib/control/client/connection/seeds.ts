@@ -45,11 +45,11 @@ export class Seeds {
 
   /**
    * Returns each distinct `host:port`. A name whose lookup fails keeps its previous addresses. Never rejects.
-   * @param patienceMs how long to wait for slow lookups
+   * @param waitMaxMs how long to wait for slow lookups
    */
-  async list(patienceMs = waitMs): Promise<readonly string[]> {
+  async list(waitMaxMs = waitMs): Promise<readonly string[]> {
     const late = deferred()
-    const cancel = this.#clock.after(patienceMs, late.resolve)
+    const cancel = this.#clock.after(waitMaxMs, late.resolve)
     await Promise.race([Promise.all(this.#entries.map((entry) => this.#refresh(entry))), late.promise])
     cancel()
     return [...new Set(this.#entries.flatMap(({ found }) => found))]

@@ -36,7 +36,7 @@ import { startFailureOf } from './start-failure.js'
 import { evaluateStopGoal } from './stop-wait.js'
 
 /** A goal fails after this long without progress, unless the caller set a timeout. */
-const patienceMs = 60_000
+const progressTimeoutMs = 60_000
 /** Goals are also polled at this interval, because the watch may lag or be refused. */
 const pollIntervalMs = 1_000
 /** No change announces a node's report on a trial period, so it is polled for at this interval. */
@@ -135,7 +135,7 @@ class GoalTracker {
   #hasSeenRollout = false
   /** Old tasks may drain for this long after their rollout has ended. */
   #drainMs = 0
-  /** A trial that may outlast `patienceMs`, and so is added to it. */
+  /** A trial that may outlast `progressTimeoutMs`, and so is added to it. */
   #proofMs: number | undefined
   /** The last reading of the service's tasks, and until when it may serve again. */
   #reading: { readonly tasks: TaskReading; readonly specVersion: number; readonly untilMs: number } | undefined
@@ -267,7 +267,7 @@ class GoalTracker {
     if (this.#timeoutMs !== undefined) return this.#beganMs + this.#timeoutMs
     const endMs = Math.min(
       Math.max(this.#beganMs, this.#rollingAtMs) + deadlineMsMax + this.#drainMs,
-      this.#advancedMs + patienceMs,
+      this.#advancedMs + progressTimeoutMs,
     )
     return endMs + (this.#proofMs ?? 0)
   }
@@ -298,7 +298,7 @@ class GoalTracker {
     this.#drainMs = service.spec.drainMs ?? 0
     const { items, stale, atMs, reports } = await this.#tasksOf(service)
     const policyMs = service.spec.update?.monitorMs
-    const shortMs = (this.#timeoutMs ?? patienceMs) / 3
+    const shortMs = (this.#timeoutMs ?? progressTimeoutMs) / 3
     const isShort = policyMs === undefined && shortMs < trialMs && !goal.awaitsProof
     const ownMs = this.#monitorMs ?? (isShort ? shortMs : undefined)
     this.#hasSeenRollout ||= isUnderWay(service.rollout)

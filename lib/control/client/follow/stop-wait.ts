@@ -12,8 +12,8 @@ export function evaluateStopGoal(
 ): { readonly checked: ProgressCheck; readonly failure: SkeinError | undefined } {
   const ends = progressOfEnds(tasks)
   // The leader tells the tasks to stop a moment after the write. Until then a pending task may still get a node.
-  const isTold = tasks.every(({ desired, observed }) => rank(desired) > rank('running') || isTerminal(observed))
-  const checked = { ...ends, isReached: ends.isReached && isTold }
+  const isStopRequested = tasks.every(({ desired, observed }) => rank(desired) > rank('running') || isTerminal(observed))
+  const checked = { ...ends, isReached: ends.isReached && isStopRequested }
   if (stopped === undefined) {
     const message = `service ${name} was started again meanwhile`
     return { checked, failure: new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stop', reason: 'superseded' }) }

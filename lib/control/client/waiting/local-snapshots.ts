@@ -11,12 +11,12 @@ export async function warnOfLocalSnapshots(flow: Workflow, services: readonly Se
   const [only, ...others] = items.filter((node) => engineDriverOf(node) !== undefined)
   if (only === undefined || others.length > 0) return
   const { level = 1 } = await flow.cluster.clusterStatus(flow.call)
-  const fate =
+  const consequence =
     level < localSnapshotsLevel
       ? `fail below feature level ${localSnapshotsLevel}`
       : 'stay on that node, and would be lost with it'
   flow.warn(
     'volume',
-    `only ${only.name} has a container engine, so the scheduled snapshots of ${names.join(', ')} ${fate}; keep off-site backups too, with skein backups schedule URL`,
+    `only ${only.name} has a container engine, so the scheduled snapshots of ${names.join(', ')} ${consequence}; keep off-site backups too, with skein backups schedule URL`,
   )
 }

@@ -68,7 +68,7 @@ export class ServiceOutcomes {
       follow,
     )
     const outcomes = awaited.flatMap(({ name }) => this.#outcomes.get(name) ?? [])
-    for (const outcome of outcomes) if (outcome.error === undefined) this.#remarkOn(outcome)
+    for (const outcome of outcomes) if (outcome.error === undefined) this.#reportUnplaced(outcome)
     throwGravest(this.#flow, outcomes)
   }
 
@@ -115,7 +115,7 @@ export class ServiceOutcomes {
     return lastMs - outcome.tookMs >= outdatedAfterMs && service.running < outcome.running
   }
 
-  #remarkOn({ name, unplaced }: GoalOutcome): void {
+  #reportUnplaced({ name, unplaced }: GoalOutcome): void {
     const flow = this.#flow
     const { rollout } = this.#services.get(name) ?? {}
     const more = unplaced.length - displayedUnplacedMax

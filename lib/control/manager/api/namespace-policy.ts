@@ -6,46 +6,46 @@ import * as isolation from '../../../model/tenants/isolation.js'
 import { checkEngineNetwork } from '../../../model/traffic/network.js'
 import type { CheckedChange, ClosedSetting } from '../../../protocol/contract/namespaces.js'
 import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
-import { objectionsOfOthers } from '../../../protocol/store/resources/namespace/grants.js'
+import { grantViolations } from '../../../protocol/store/resources/namespace/grants.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { CallContext } from './handlers.js'
 import { rejectEndState } from './present/end-state.js'
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
 export function rejectClosedSpec(view: View, namespace: string, spec: ServiceSpec): void {
-  isolation.rejectViolations(namespace, `service ${spec.name}`, objectionsTo(view, namespace, spec))
+  isolation.rejectViolations(namespace, `service ${spec.name}`, violationsOf(view, namespace, spec))
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
 export function rejectClosedBuild(view: View, namespace: string, settings: { readonly image: string }): void {
   const tenant = view.namespace(namespace)
-  if (tenant) isolation.rejectViolations(namespace, `build of ${settings.image}`, isolation.objectionsToBuild(tenant, settings))
+  if (tenant) isolation.rejectViolations(namespace, `build of ${settings.image}`, isolation.buildViolations(tenant, settings))
 }
 
-function objectionsTo(view: View, namespace: string, input: unknown): readonly isolation.Objection[] {
+function violationsOf(view: View, namespace: string, input: unknown): readonly isolation.PolicyViolation[] {
   const tenant = view.namespace(namespace)
   if (tenant === undefined) return []
   const { spec, resolved } = resolveServiceSpec(input)
   const was = view.serviceByName(spec.name, namespace)?.spec
-  return [...isolation.objectionsToSpec(tenant, spec, resolved), ...isolation.objectionsToCaller(tenant, spec, was)]
+  return [...isolation.specViolations(tenant, spec, resolved), ...isolation.callerViolations(tenant, spec, was)]
 }
 
 /** `namespaces.check`. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_OVER_QUOTA */
 export function checkChange(view: View, { namespace, principal }: CallContext, change: CheckedChange): readonly ClosedSetting[] {
   const tenant = view.namespace(namespace)
   const { services = [], networks = [], builds = [] } = change
-  const of = (kind: ClosedSetting['kind'], name: string, objections: readonly isolation.Objection[]) =>
-    objections.map((objection) => ({ kind, name, ...objection }))
+  const of = (kind: ClosedSetting['kind'], name: string, violations: readonly isolation.PolicyViolation[]) =>
+    violations.map((violation) => ({ kind, name, ...violation }))
   if (tenant === undefined) {
     const seesAll = confinedNamespaceOf(principal) === undefined
-    return services.flatMap((spec) => of('service', spec.name, objectionsOfOthers(view, resolveServiceSpec(spec), { seesAll })))
+    return services.flatMap((spec) => of('service', spec.name, grantViolations(view, resolveServiceSpec(spec), { seesAll })))
   }
   const problems = [
-    ...services.flatMap((spec) => of('service', spec.name, objectionsTo(view, namespace, spec))),
+    ...services.flatMap((spec) => of('service', spec.name, violationsOf(view, namespace, spec))),
     ...networks.flatMap(({ name, engine }) =>
-      of('network', name, isolation.objectionsToNetwork(tenant, engine && checkEngineNetwork(engine))),
+      of('network', name, isolation.networkViolations(tenant, engine && checkEngineNetwork(engine))),
     ),
-    ...builds.flatMap((settings) => of('build', settings.image, isolation.objectionsToBuild(tenant, settings))),
+    ...builds.flatMap((settings) => of('build', settings.image, isolation.buildViolations(tenant, settings))),
   ]
   if (problems.length === 0) rejectEndState(view, tenant, change)
   return problems

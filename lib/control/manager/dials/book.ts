@@ -16,7 +16,7 @@ interface Round {
   hubsAtMs: number
 }
 
-/** The shortest time between the rounds of a node without trouble. It grows by a second for each node beyond 30. */
+/** The shortest time between the rounds of a node without failures. It grows by a second for each node beyond 30. */
 const periodMs = 30_000
 /** The hubs try each other in every round, so another node's good dials of them last this long. Each costs both ends about 10 ms. */
 const hubDialsLastMs = 150_000
@@ -26,8 +26,8 @@ const haste = 3
 const confirmMs = 3_000
 /** The rounds that one call of `due` begins, apart from those of hubs. */
 const roundsMax = { first: 10, repeated: 2 }
-/** The dials of this many nodes with trouble are reported. */
-const troubledMax = 200
+/** The dials of this many nodes with failures are reported. */
+const failingMax = 200
 
 export class DialBook {
   readonly #dials = new Map<string, Dial>()
@@ -65,7 +65,7 @@ export class DialBook {
   }
 
   /** After an attempt without a result, a success is no longer known. A failure stays until a dial succeeds. */
-  doubt(from: string, to: string): void {
+  forgetSuccess(from: string, to: string): void {
     if (this.get(from, to)?.fault === undefined && this.#dials.delete(this.#keyOf(from, to))) this.#notable = undefined
   }
 
@@ -81,8 +81,8 @@ export class DialBook {
   get notable(): readonly Dial[] {
     if (this.#notable !== undefined) return this.#notable
     const all = [...this.#dials.values()].filter(({ from, to }) => !this.isHub(to) || this.#isUp(from))
-    const troubled = new Set(all.filter(isFailed).flatMap(({ from, to }) => [from, to]))
-    this.#notableNodes = new Set([...this.#hubs, ...[...troubled].slice(0, troubledMax)])
+    const failing = new Set(all.filter(isFailed).flatMap(({ from, to }) => [from, to]))
+    this.#notableNodes = new Set([...this.#hubs, ...[...failing].slice(0, failingMax)])
     this.#notable = all.filter(({ from, to }) => this.#notableNodes.has(from) && this.#notableNodes.has(to))
     return this.#notable
   }
@@ -125,7 +125,7 @@ export class DialBook {
     return [...hubs, ...first.slice(0, roundsMax.first), ...repeated.slice(0, roundsMax.repeated)].map(({ id }) => id)
   }
 
-  /** Whether a node has no trouble, and its dials of the hubs will last until its next round. */
+  /** Whether a node has no failures, and its dials of the hubs will last until its next round. */
   maySkipHubs(node: string, nowMs: number): boolean {
     const round = this.#rounds.get(node)
     if (this.isHub(node) || round?.stamp !== this.#stampOf(node)) return false

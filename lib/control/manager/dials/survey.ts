@@ -204,7 +204,7 @@ export class Survey {
       const result = response?.[at] ?? undefined
       const isKnown = result !== undefined && (!result.fault || ((await this.#isResponsive(to)) && processOf(to) === before[at]))
       if (isKnown) this.#book.record({ from, to, address, ...result })
-      else this.#book.doubt(from, to)
+      else this.#book.forgetSuccess(from, to)
       // The first link to a new node may have come up meanwhile.
       if (!isKnown && processOf(to) !== before[at]) this.#book.hurry(this.#book.isHub(to) ? from : to)
       return isKnown
@@ -220,7 +220,7 @@ export class Survey {
     const status = await forward(from, 'status', {}, head).catch(() => undefined)
     for (const { id: to, address } of hubs) {
       const isLinked = to === self || (status?.quorum.reachable ?? 0) >= responsive().length
-      if (status === undefined || !responsive().includes(to)) this.#book.doubt(from, to)
+      if (status === undefined || !responsive().includes(to)) this.#book.forgetSuccess(from, to)
       else this.#book.record({ from, to, address, isInferred: true, ...(!isLinked && { fault: 'a link is missing' }) })
     }
     return status !== undefined

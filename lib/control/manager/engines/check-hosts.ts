@@ -41,8 +41,8 @@ export async function checkHosts(
     const findings = problems.filter(({ text }) => hostReasonOf(text).code !== 'unchecked')
     // An engine that does not respond is listed while that lasts. A recorded finding would outlive the repair.
     if (findings.some(({ check, text }) => check === 'rights' && hostReasonOf(text).code === 'other')) return []
-    const isNews = findings.length > 0 || (problems.length === 0 && store.view().hostCheck(node) !== undefined)
-    return isNews ? [{ op: 'host.checked', node, findings }] : []
+    const hasChanged = findings.length > 0 || (problems.length === 0 && store.view().hostCheck(node) !== undefined)
+    return hasChanged ? [{ op: 'host.checked', node, findings }] : []
   })
   // The caller wants the reports, also if the cluster's level or quorum does not allow the record.
   if (ops.length > 0 && levelOf(view.cluster) >= 5)

@@ -2,7 +2,7 @@
 
 import { abilitiesOf, driverOf } from '../../../model/nodes/driver-abilities.js'
 import { remoteAbilitiesIn } from '../../../model/nodes/driver-status.js'
-import { objectionsOfRemote } from '../../../model/spec/remote-needs.js'
+import { remoteDriverViolations } from '../../../model/spec/remote-needs.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { invalid } from '../../../model/validate.js'
@@ -14,6 +14,6 @@ export function rejectUnsupportedOnRemote(view: View, namespace: string, spec: S
   const can = abilitiesOf(driver).isAssumed ? remoteAbilitiesIn(view.nodes(), driver) : undefined
   if (can === undefined) return
   const others = Array.from(view.servicesIn(namespace), (service) => service.spec)
-  const [first] = objectionsOfRemote(spec, can, others, inNamespace(namespace))
+  const [first] = remoteDriverViolations(spec, can, others, inNamespace(namespace))
   if (first !== undefined) throw invalid(first.path, first.why, undefined)
 }

@@ -226,13 +226,13 @@ export class JoinServer implements JoinApi {
   async *trustUpdates(to: 'member' | 'stranger', signal: AbortSignal): AsyncGenerator<TrustUpdate> {
     const { store } = this.#deps
     const since = store.view().version
-    let news = this.trust(to)
-    yield news
+    let update = this.trust(to)
+    yield update
     for await (const _ of store.watch({ kinds: ['cluster'], since, signal })) {
       // Send one update per version of the cluster record. Compare first, because an update may be large to build.
-      if (this.#cluster().version === news.version) continue
-      news = this.trust(to)
-      yield news
+      if (this.#cluster().version === update.version) continue
+      update = this.trust(to)
+      yield update
     }
   }
 

@@ -78,9 +78,9 @@ export function decideCount(service: Scalable, load: Load, was: History | undefi
   const isCpuHigh = all.some((each) => each.target === 'cpu' && each.replicas > replicas)
   const cpuHighSinceMs = isCpuHigh ? (before.cpuHighSinceMs ?? nowMs) : undefined
   const isStartup = service.hasYoungTask && cpuHighSinceMs !== undefined && nowMs - cpuHighSinceMs < startupMs
-  const believed = all.map((each) => (each.target === 'cpu' && isStartup ? { ...each, replicas } : each))
+  const adjusted = all.map((each) => (each.target === 'cpu' && isStartup ? { ...each, replicas } : each))
   const missing = all.find((each) => each.missing !== undefined)?.missing
-  const highest = believed.reduce<Pick<Recommendation, 'replicas' | 'reason'>>(
+  const highest = adjusted.reduce<Pick<Recommendation, 'replicas' | 'reason'>>(
     (best, each) => (each.replicas > best.replicas || best.reason === '' ? each : best),
     { replicas: 0, reason: '' },
   )

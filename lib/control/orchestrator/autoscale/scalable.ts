@@ -16,7 +16,7 @@ import { withReplicas } from '../../../protocol/store/resources/service/autoscal
 import type { View } from '../../../protocol/store/view.js'
 import { policyOf } from '../rollout/policy.js'
 import { evaluateStops } from '../stops/evaluate-stops.js'
-import { Standings, standing } from '../stops/standing.js'
+import { TaskRanking, taskTier } from '../stops/task-ranking.js'
 import { isNodeAway, isServing } from '../task-predicates.js'
 import type { Scalable } from './decide.js'
 import { hasSlotData } from './parking.js'
@@ -62,12 +62,15 @@ export function scalableOf(
     least: Math.max(leastAwake(spec), replicasForRollout),
     needed() {
       const bySlot = new Map([...view.tasksOfService(id)].filter(isServing).map((task) => [task.slot, task]))
-      const { spared } = evaluateStops(new Standings(view, service, nowMs, reports), [...bySlot.values()], 'remove')
+      const { spared } = evaluateStops(new TaskRanking(view, service, nowMs, reports), [...bySlot.values()], 'remove')
       // A stop-first trial needs a slot of its own, or it would take the place of the last good task.
       return Math.max(1, spared.length) + Number(isRolling && order === 'stop-first')
     },
     lacksStandIn:
-      isRolling && count.replicas === 1 && autoscale.max > 1 && lacksStandIn(new Standings(view, service, nowMs, reports), nowMs),
+      isRolling &&
+      count.replicas === 1 &&
+      autoscale.max > 1 &&
+      lacksStandIn(new TaskRanking(view, service, nowMs, reports), nowMs),
     isOnTrial: isRolling || !isProven(service),
     wakeBlocker,
     overQuota(replicas) {
@@ -85,12 +88,12 @@ export function scalableOf(
 }
 
 /** A second slot would have other data than the first, so it could not stand in for it. */
-function lacksStandIn(standings: Standings, nowMs: number): boolean {
-  const { view, service, spec } = standings
+function lacksStandIn(ranking: TaskRanking, nowMs: number): boolean {
+  const { view, service, spec } = ranking
   if (service.rollout?.rollback !== undefined || lastGood(service.kept) === undefined || hasSlotData(service, spec)) return false
   const tasks = [...view.tasksOfService(service.id)]
   const isSlow = tasks.some((task) => task.specVersion === service.specVersion && nowMs - task.createdAtMs >= ordinaryStartMs)
-  return isSlow && tasks.every((task) => standings.of(task) < standing.onTrial)
+  return isSlow && tasks.every((task) => ranking.of(task) < taskTier.onTrial)
 }
 
 function backlogIn({ queues }: View, key: string, nowMs: number): Backlog {

@@ -13,7 +13,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/view.js'
 import { Mover } from '../../../scheduler/index.js'
 import { nothing, type PlanStep } from '../plan.js'
-import { Standings } from '../stops/standing.js'
+import { TaskRanking } from '../stops/task-ranking.js'
 import { paceOf, rebalanceBlocker } from './blockers.js'
 import { settleMs, unsettledNodes } from './settling.js'
 import { waveOf } from './wave.js'
@@ -48,8 +48,8 @@ export function* planRebalances(view: View, nowMs: number): Generator<PlanStep, 
 function byPolicy({ view, nowMs, mover, unsettled }: Pass, service: Service, spec: ResolvedServiceSpec): PlanStep {
   const { id, updatedAtMs, autoscaled, rebalance } = service
   const retryAtMs = rebalance?.state === 'stopped' ? rebalance.atMs + retryAfterMs : 0
-  const calmAtMs = Math.max(Math.max(updatedAtMs, autoscaled?.atMs ?? 0) + settleMs, retryAtMs)
-  if (nowMs < calmAtMs) return { ops: [], wakeAtMs: calmAtMs }
+  const settledAtMs = Math.max(Math.max(updatedAtMs, autoscaled?.atMs ?? 0) + settleMs, retryAtMs)
+  if (nowMs < settledAtMs) return { ops: [], wakeAtMs: settledAtMs }
   if (rebalanceBlocker(view, service, spec) !== undefined) return nothing
   const { count } = mover.movesFor(service, spec, { most: 0, closed: new Set(unsettled().keys()) })
   const wakeAtMs = [...unsettled().values()].reduce<number | undefined>(earlier, undefined)
@@ -84,7 +84,7 @@ function advance(pass: Pass, service: Service, spec: ResolvedServiceSpec, record
     return nowMs < untilMs ? { ops: [], wakeAtMs: untilMs } : end(blocker.reason)
   }
   const closed = new Set(record.isAutomatic ? pass.unsettled().keys() : [])
-  const { worthOf } = new Standings(view, service, nowMs, instantReports)
+  const { worthOf } = new TaskRanking(view, service, nowMs, instantReports)
   const { moves } = mover.movesFor(service, spec, { most: width, closed, worthOf })
   return moves.length === 0 ? end() : step(moves.map(({ task, node }) => ({ task: task.handle, node })))
 }
@@ -100,7 +100,7 @@ export function rebalancePlanOf(view: View, service: Service, nowMs: number): Re
   }
   const why = rebalanceBlocker(view, service, spec)?.reason
   if (why !== undefined) return { name, count: 0, moves: [], order, why }
-  const { worthOf } = new Standings(view, service, nowMs, instantReports)
+  const { worthOf } = new TaskRanking(view, service, nowMs, instantReports)
   const { count, moves } = new Mover(view, nowMs).movesFor(service, spec, { most: listedMax, worthOf })
   const nameOf = (node = ''): string => view.node(node)?.name ?? node
   const listed = moves.map(({ task, node }) => ({ task: `${name}.${task.slot}`, from: nameOf(task.node), to: nameOf(node) }))

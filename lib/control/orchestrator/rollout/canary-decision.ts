@@ -4,7 +4,7 @@ import { levelOf } from '../../../model/level.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import { isFailing, isUnready } from '../../../model/spec/health.js'
 import { absentCanaryLevel, type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '../../../model/tasks/canary.js'
-import { trafficDoubt, trafficFault, trafficText } from '../../../model/tasks/canary-traffic.js'
+import { promotionBlocker, trafficFault, trafficText } from '../../../model/tasks/canary-traffic.js'
 import { trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
@@ -106,8 +106,8 @@ export function decideCanary(
     return { type: 'promoted', reason: `promoted after ${after}; without a route, no requests are counted` }
   // A new leader has no counts at first, and must not take that for a canary without errors.
   if (traffic === undefined || traffic.requestedAtMs < atMs) return waits
-  const doubt = trafficDoubt(traffic, canary.maxErrorRate)
-  if (doubt !== undefined) return { type: 'doubted', failure: { reason: doubt, task: tasks[0] } }
+  const blocker = promotionBlocker(traffic, canary.maxErrorRate)
+  if (blocker !== undefined) return { type: 'doubted', failure: { reason: blocker, task: tasks[0] } }
   return { type: 'promoted', reason: `promoted after ${after}; ${trafficText(traffic)}` }
 }
 

@@ -52,7 +52,7 @@ export function* canariesOf(
     if (ownOf(slotState).some(isMeantToRun)) return -2
     if (!isBeside && isBroken(context, canary, slotState)) return -1
     const task = ableTasks(view, slotState.slot.tasks).find(isServing)
-    return isBeside ? 0 : task === undefined ? Number.MAX_SAFE_INTEGER : context.standings.worthOf(task)
+    return isBeside ? 0 : task === undefined ? Number.MAX_SAFE_INTEGER : context.ranking.worthOf(task)
   }
   const chosen = slotStates.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, countOf(context, canary, slotStates))
   const slots = chosen.map((slotState) => ({ slotState, task: canaryIn(slotState) }))
@@ -86,13 +86,13 @@ export function* canariesOf(
  * True if the slot is down because its old version crashes, or has never worked. Such a slot uses up the budget for interruptions,
  * so a canary with the fix could start nowhere else.
  */
-function isBroken({ standings, freshness }: RolloutContext, canary: OpenCanary, { slot }: SlotState): boolean {
+function isBroken({ ranking, freshness }: RolloutContext, canary: OpenCanary, { slot }: SlotState): boolean {
   const tasks = slot.tasks.filter(({ desired }) => desired !== 'remove')
   const [last, ended] = [tasks.at(-1), tasks.findLast(isOver)]
   if (last === undefined || last.specVersion >= canary.fromVersion || tasks.some(isServing)) return false
   const hasCrashed = ended?.specVersion === last.specVersion && endedByOwnFault(ended)
   // A slot that a rollback has yet to bring up again is still down because of the version before.
-  const hasNeverWorked = tasks.slice(-2).some(({ specVersion }) => !standings.isGood(specVersion))
+  const hasNeverWorked = tasks.slice(-2).some(({ specVersion }) => !ranking.isGood(specVersion))
   return (hasCrashed || hasNeverWorked) && freshness.canReplace(last)
 }
 

@@ -6,7 +6,7 @@ import type { Reports } from '../../../model/tasks/reports.js'
 import type { PortWait } from '../../../protocol/store/resources/service/port-wait.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { StartGate } from '../start-condition-state.js'
-import type { Standings } from '../stops/standing.js'
+import type { TaskRanking } from '../stops/task-ranking.js'
 import type { Freshness } from '../update.js'
 import type { Policy } from './policy.js'
 
@@ -17,7 +17,7 @@ export interface RolloutContext {
   readonly nowMs: number
   readonly policy: Policy
   readonly freshness: Freshness
-  readonly standings: Standings
+  readonly ranking: TaskRanking
   readonly reports: Reports
   readonly gate: StartGate
   /** Set while a canary holds the rollout back. */
@@ -54,6 +54,6 @@ export function isStopped({ service, gate }: RolloutContext): boolean {
 }
 
 /** True while the tasks cannot reach each other. An update could then stop the members that hold a quorum. A rollback goes on. */
-export function awaitsNetwork({ service, standings }: RolloutContext): boolean {
-  return service.rollout?.phase === 'updating' && standings.isCutOff
+export function awaitsNetwork({ service, ranking }: RolloutContext): boolean {
+  return service.rollout?.phase === 'updating' && ranking.isCutOff
 }

@@ -15,7 +15,7 @@ import { placementBlocker, summaryOf } from '../../../scheduler/index.js'
 import type { Silence } from '../fencing.js'
 import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
-import { standing } from '../stops/standing.js'
+import { taskTier } from '../stops/task-ranking.js'
 import { isLeftUnhealthy } from '../task-predicates.js'
 import type { CanaryDecision } from './canary-decision.js'
 import { awaitsNetwork, type RolloutContext } from './context.js'
@@ -108,15 +108,15 @@ function blocked(
 }
 
 /** True if an unproven version has replaced the good tasks, and does not work. Its rollback must not wait for an operator. */
-function isDownOnSuperseded({ view, service, standings }: RolloutContext): boolean {
+function isDownOnSuperseded({ view, service, ranking }: RolloutContext): boolean {
   const good = lastGood(service.kept)?.specVersion ?? Number.POSITIVE_INFINITY
   const tasks = [...view.tasksOfService(service.id)].filter(({ desired }) => desired !== 'remove')
   // A superseded version stays doubtful however well it runs, so its task's own monitor period decides.
   const isDown = (task: Task): boolean => {
-    const works = standings.works(task, standing.doubtful)
-    return works === 'no' || (works === 'yes' && standings.of(task) < standing.good && !standings.hasPassedMonitor(task))
+    const works = ranking.works(task, taskTier.doubtful)
+    return works === 'no' || (works === 'yes' && ranking.of(task) < taskTier.good && !ranking.hasPassedMonitor(task))
   }
-  return tasks.some(({ specVersion }) => specVersion > good && !standings.isGood(specVersion)) && tasks.every(isDown)
+  return tasks.some(({ specVersion }) => specVersion > good && !ranking.isGood(specVersion)) && tasks.every(isDown)
 }
 
 function followCanary(

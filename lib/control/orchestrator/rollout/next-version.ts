@@ -67,14 +67,14 @@ function versionForClients(context: RolloutContext, tasks: readonly Task[]): num
  * The last two count only if a good task was among them. -1 if there is none.
  */
 function lastCutOff(context: RolloutContext, tasks: readonly Task[], good: number): number {
-  const { view, service, standings } = context
+  const { view, service, ranking } = context
   const { rollout } = service
   const wasCutOff = (task: Task): boolean =>
     lostItsNode(view, task) && (!isTerminal(task.observed) || task.observedAtMs >= (rollout?.startedAtMs ?? 0))
   // A slot whose good tasks were all stopped on purpose has no clients.
-  const isWanted = tasks.some((task) => isMeantToRun(task) && standings.isGood(task.specVersion))
+  const isWanted = tasks.some((task) => isMeantToRun(task) && ranking.isGood(task.specVersion))
   const isMissed = (task: Task): boolean => isTerminal(task.observed) || (isWanted && runsElsewhere(context, tasks, good))
-  const hasLostGood = tasks.some((task) => wasCutOff(task) && standings.isGood(task.specVersion) && isMissed(task))
+  const hasLostGood = tasks.some((task) => wasCutOff(task) && ranking.isGood(task.specVersion) && isMissed(task))
   return tasks.findLastIndex(
     (task) => (hasLostGood && wasCutOff(task)) || (task.desired !== 'remove' && precedesStart(service, task)),
   )
@@ -107,9 +107,9 @@ export function attemptEndMs({ policy }: RolloutContext, task: Task): number {
 
 /** The good version of a slot that does not have the trial. Undefined for all other slots. */
 function versionDuringTrial(context: RolloutContext, slot: number, tasks: readonly Task[]): number | undefined {
-  const { view, trial, freshness, standings } = context
+  const { view, trial, freshness, ranking } = context
   const holder = trial === undefined || trial.slots.has(slot) ? undefined : holderOf(view, tasks)
-  return holder && !freshness.isCurrent(holder) && standings.isGood(holder.specVersion) ? holder.specVersion : undefined
+  return holder && !freshness.isCurrent(holder) && ranking.isGood(holder.specVersion) ? holder.specVersion : undefined
 }
 
 /** The spec version of the successor of a task that leaves its node. A drain must not spread an unproven version. */

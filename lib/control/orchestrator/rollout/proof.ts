@@ -12,11 +12,11 @@ export type Proof = 'none' | 'unconfirmed' | 'confirmed'
 /** A node's first contact with a leader may change no table, so the planner looks again after this time. */
 export const confirmAfterMs = 250
 
-export function proofOf({ view, service, port }: RolloutContext, { done }: SlotSummary, { isUnheard }: Silence): Proof {
+export function proofOf({ view, service, port }: RolloutContext, { done }: SlotSummary, { isUnreported }: Silence): Proof {
   if (done === 0 || port !== undefined) return 'none'
   const witnesses = [...view.runningOfService(service.id).keys()].filter((id) => view.node(id)?.state !== 'down')
   // Without running tasks, the slots are done because their tasks have completed.
-  const isConfirmed = witnesses.length === 0 || witnesses.some((id) => view.node(id)?.state === 'ready' && !isUnheard?.(id))
+  const isConfirmed = witnesses.length === 0 || witnesses.some((id) => view.node(id)?.state === 'ready' && !isUnreported?.(id))
   return isConfirmed ? 'confirmed' : 'unconfirmed'
 }
 
@@ -25,7 +25,7 @@ export function planProof(context: RolloutContext, summary: SlotSummary, silence
   const { view, service, nowMs } = context
   const { id, specVersion, rollout } = service
   if (levelOf(view.cluster) < 5 || isProven(service) || (rollout !== undefined && !hasEnded(rollout))) return nothing
-  if (context.standings.isCutOff) return nothing
+  if (context.ranking.isCutOff) return nothing
   const proof = proofOf(context, summary, silence)
   if (proof === 'confirmed') return { ops: [{ op: 'service.proved', id, specVersion }], wakeAtMs: undefined }
   return proof === 'none' ? nothing : { ops: [], wakeAtMs: nowMs + confirmAfterMs }

@@ -62,13 +62,13 @@ function isRelieved(context: RolloutContext, summary: SlotSummary, { task, succe
 }
 
 /** Tasks that no other node can take stop at once, unless the drain holds them or the service needs them. A shutdown holds them. */
-function strandedTasks({ view, policy, standings }: RolloutContext, summary: SlotSummary): readonly Task[] {
+function strandedTasks({ view, policy, ranking }: RolloutContext, summary: SlotSummary): readonly Task[] {
   const drainOf = ({ node = '' }: Task) => view.node(node)?.drain
   const isEvicted = (task: Task): boolean => mustLeave(view, task) && !leavesAtShutdown(view, task)
   const all = summary.replacements.flatMap(({ task, isUnplaced }) => (isUnplaced && isEvicted(task) ? task : []))
   if (all.length > 0 && summary.waitsUntil(summary.drainedAtMs)) return []
   const due = all.filter((task) => !drainOf(task)?.isHolding)
-  const going = new Set(evaluateStops(standings, due, 'replace').going.slice(0, Math.max(0, summary.serving - policy.minRunning)))
+  const going = new Set(evaluateStops(ranking, due, 'replace').going.slice(0, Math.max(0, summary.serving - policy.minRunning)))
   for (const task of all) if (!going.has(task)) summary.waitsUntil(drainOf(task)?.untilMs ?? 0)
   summary.serving -= going.size
   return [...going]
@@ -102,8 +102,8 @@ function interruptedTasks(
   const due = [...prepared, ...(canWait ? [] : cramped.filter(needsItsCapacity))]
     .filter((each) => !awaitsTrial(context, summary, each))
     .map(({ task }) => task)
-  const paced = inOrderOfGoing(context.standings, due).slice(0, stopsAllowed(policy, summary))
-  const decision = evaluateStops(context.standings, paced, 'replace')
+  const paced = inOrderOfGoing(context.ranking, due).slice(0, stopsAllowed(policy, summary))
+  const decision = evaluateStops(context.ranking, paced, 'replace')
   const { going: tasks, spared } = decision
   summary.recordSpared(decision)
   summary.serving -= tasks.length
@@ -124,7 +124,7 @@ function awaitsTrial(
 }
 
 function beginMoves(context: RolloutContext, summary: SlotSummary, { isFull }: { readonly isFull: boolean }): Moves['begun'] {
-  const { worthOf } = context.standings
+  const { worthOf } = context.ranking
   const mayOverlap = orderAcrossNodes(context.service, context.spec) === 'start-first'
   const allowed = movesAllowed(context.policy, summary)
   const begun = summary.leaving
@@ -148,7 +148,7 @@ function beginUpdates(context: RolloutContext, summary: SlotSummary, resting: Re
   const count = isHeld(context) || awaitsNetwork(context) ? 0 : updatesAllowed(context.policy, summary)
   if (count === 0) return []
   const { specVersion } = context.service
-  const { worthOf, busyCount } = context.standings
+  const { worthOf, busyCount } = context.ranking
   const worthIn = ({ occupancy }: SlotState): number => (occupancy.state === 'filled' ? worthOf(occupancy.task) : 0)
   const lowest = (excluded: ReadonlySet<number>): readonly SlotState[] => {
     const accepts = (slotState: SlotState): boolean =>

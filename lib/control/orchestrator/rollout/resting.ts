@@ -34,7 +34,7 @@ const laggingMs = 3_000
 export function surveyOf(context: RolloutContext): { readonly resting: Resting; readonly restless: Uint32Array } {
   const { view, service, freshness, policy, nowMs, reports } = context
   const taskCounts = view.taskCounts(service.id)
-  const read = isCalm(context, taskCounts) ? taskCounts.eventful : taskCounts.unsteady
+  const read = isStable(context, taskCounts) ? taskCounts.eventful : taskCounts.unsteady
   const restless = [...read.unordered]
   const newCount = taskCounts.unsteady.size - read.size
   const resting = { count: 0, newCount, outdated: [] as Share[], outdatedCount: 0, recent: new Map<number, number>() }
@@ -49,7 +49,7 @@ export function surveyOf(context: RolloutContext): { readonly resting: Resting; 
     const others: Share[] = []
     for (const share of shares.values()) {
       const mayEnd = restoresSingleRun(service) && !freshness.isCurrent(share)
-      if (mayEnd || nodeIsLost(view, share) || mustLeave(view, share) || context.standings.hasGapsOn(share.node)) {
+      if (mayEnd || nodeIsLost(view, share) || mustLeave(view, share) || context.ranking.hasGapsOn(share.node)) {
         for (const slot of share.steady.unordered) restless.push(slot)
         others.push(share)
         continue
@@ -90,7 +90,7 @@ function witnessesOf(
 }
 
 /** True if no task is to be replaced. No budget then depends on the new slots, and they only wait for their nodes. */
-function isCalm({ view, service, freshness }: RolloutContext, taskCounts: TaskCounts): boolean {
+function isStable({ view, service, freshness }: RolloutContext, taskCounts: TaskCounts): boolean {
   const { newByVersion } = taskCounts
   if (newByVersion.size !== 1 || !newByVersion.has(service.specVersion) || service.rebalance?.state === 'moving') return false
   if (levelOf(view.cluster) < 3 || (service.rollout !== undefined && !hasEnded(service.rollout))) return false

@@ -3,7 +3,7 @@
 import type { Task } from '../../../model/tasks/task.js'
 import { hasCapacityFor } from '../../../scheduler/index.js'
 import { ableTasks, occupancyOf, type Slot } from '../slots.js'
-import { standing } from '../stops/standing.js'
+import { taskTier } from '../stops/task-ranking.js'
 import { isServing, mustLeave } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
 import { hasCanariesBeside, isHeld, type RolloutContext } from './context.js'
@@ -32,7 +32,7 @@ export function slotStateOf(context: RolloutContext, fullSlot: Slot): SlotState 
   if (isSuccessorWanted(context, incumbent, successor)) return { slot, occupancy, successor }
   // After a restart, a superseded canary can be the older task of its slot. The good task stays all the same.
   const isFormerCanary = incumbent.specVersion > successor.specVersion && !context.freshness.isCurrent(incumbent)
-  if (isFormerCanary && context.standings.of(successor) === standing.good) return slotState
+  if (isFormerCanary && context.ranking.of(successor) === taskTier.good) return slotState
   // A task whose node has returned gives way to its running replacement, but never to a version that is being rolled back.
   return context.freshness.isCurrent(successor) || successor.specVersion === incumbent.specVersion
     ? slotState
@@ -47,11 +47,11 @@ function withoutUntried({ service: { rollout }, trial }: RolloutContext, slot: S
 
 /** A drain has a deadline, so a good task does not wait for an unproven successor that may never serve. It moves as it is. */
 function movesBeforeUpdate(context: RolloutContext, incumbent: Task, successor: Task): boolean {
-  const { view, service, standings } = context
+  const { view, service, ranking } = context
   if (service.rollout?.done !== 0 || !mustLeave(view, incumbent)) return false
-  if (successor.specVersion === versionForMove(context, incumbent) || standings.of(successor) >= standing.onTrial) return false
+  if (successor.specVersion === versionForMove(context, incumbent) || ranking.of(successor) >= taskTier.onTrial) return false
   const own = view.spec(service.id, incumbent.specVersion)
-  return own !== undefined && standings.of(incumbent) === standing.good && hasCapacityFor(view, service, own, () => true)
+  return own !== undefined && ranking.of(incumbent) === taskTier.good && hasCapacityFor(view, service, own, () => true)
 }
 
 function isSuccessorWanted(context: RolloutContext, incumbent: Task, successor: Task): boolean {

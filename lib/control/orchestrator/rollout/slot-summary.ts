@@ -150,7 +150,7 @@ export class SlotSummary implements Counts {
 
   /** Records a task that holds the rollout up, if its state is unknown. That wait is not the version's fault, so it has no deadline. */
   recordUnknown(task: Task): boolean {
-    const uncertainty = this.#context.standings.uncertaintyOf(task)
+    const uncertainty = this.#context.ranking.uncertaintyOf(task)
     if (uncertainty !== undefined) this.unobserved ??= waitText(this.#context.view, task, uncertainty)
     return uncertainty !== undefined
   }
@@ -159,7 +159,7 @@ export class SlotSummary implements Counts {
   recordSpared({ reason, awaited }: StopDecision): void {
     this.stopBlocker = reason
     if (reason === undefined || (awaited !== undefined && this.recordUnknown(awaited)) || this.#rebooting === undefined) return
-    this.wakeAtMs = earlier(this.wakeAtMs, this.#context.standings.rebootEndMs(this.#rebooting))
+    this.wakeAtMs = earlier(this.wakeAtMs, this.#context.ranking.rebootEndMs(this.#rebooting))
     this.unobserved ??= `waits for ${nameOf(this.#context, this.#rebooting)}, whose host is rebooting`
   }
 
@@ -236,9 +236,9 @@ export class SlotSummary implements Counts {
   }
 
   #addDown(slotState: SlotState, task: Task | undefined): void {
-    const { freshness, standings } = this.#context
+    const { freshness, ranking } = this.#context
     const { slot } = slotState
-    this.#rebooting ??= slot.tasks.find((each) => standings.returnsAfterReboot(each))
+    this.#rebooting ??= slot.tasks.find((each) => ranking.returnsAfterReboot(each))
     if (task !== undefined && !freshness.isCurrent(task)) {
       if (versionFor(this.#context, slot) !== task.specVersion) this.idle.push(task)
       else if (this.#rollout !== undefined && !isHeld(this.#context)) {

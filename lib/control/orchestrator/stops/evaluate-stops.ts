@@ -8,7 +8,7 @@ import type { Task } from '../../../model/tasks/task.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import { desiredOf } from '../global.js'
 import { isMeantToRun, isOver, nodeIsGone } from '../task-predicates.js'
-import { type Standings, standing } from './standing.js'
+import { type TaskRanking, taskTier } from './task-ranking.js'
 import { waitText } from './uncertainty.js'
 
 export interface StopDecision {
@@ -27,21 +27,21 @@ export interface StopDecision {
  * @param candidates Running tasks of the service, at most one for each slot.
  * @param purpose `replace`: the slot gets another task. `remove`: the slot goes, which is never urgent.
  */
-export function evaluateStops(standings: Standings, candidates: readonly Task[], purpose: 'replace' | 'remove'): StopDecision {
-  const { spec, policy } = standings
-  const ranked = inOrderOfGoing(standings, candidates)
+export function evaluateStops(ranking: TaskRanking, candidates: readonly Task[], purpose: 'replace' | 'remove'): StopDecision {
+  const { spec, policy } = ranking
+  const ranked = inOrderOfGoing(ranking, candidates)
   const best = ranked.at(-1)
   if (best === undefined) return { going: [], spared: [], reason: undefined, isOverBudget: false }
   const leaving = new Set(ranked.map(({ slot }) => slot))
-  const isBestNeeded = purpose === 'remove' || isLastThatWorks(standings, best, leaving)
-  const isReady = (task: Task): boolean => standings.works(task) === 'yes'
-  let ready = policy.minRunning === 0 ? Number.POSITIVE_INFINITY : countSlots(standings, isReady)
+  const isBestNeeded = purpose === 'remove' || isLastThatWorks(ranking, best, leaving)
+  const isReady = (task: Task): boolean => ranking.works(task) === 'yes'
+  let ready = policy.minRunning === 0 ? Number.POSITIVE_INFINITY : countSlots(ranking, isReady)
   const blockerFor = (task: Task): string | undefined => {
     const left = ready - Number(isReady(task))
-    if (left < policy.minRunning && standings.works(task) !== 'no' && !isInOutage(standings, task))
+    if (left < policy.minRunning && ranking.works(task) !== 'no' && !isInOutage(ranking, task))
       return `${spec.name} has availability.minRunning ${policy.minRunning}, but only ${left} would keep running`
     if (task === best && isBestNeeded) return `${spec.name}.${task.slot} is the only task of ${spec.name} that works`
-    const isBusy = purpose === 'remove' && standings.of(task) === standing.good && standings.hasLongJob(task)
+    const isBusy = purpose === 'remove' && ranking.of(task) === taskTier.good && ranking.hasLongJob(task)
     return isBusy ? `${spec.name}.${task.slot} runs a job` : undefined
   }
   const [going, spared]: [Task[], Task[]] = [[], []]
@@ -57,25 +57,25 @@ export function evaluateStops(standings: Standings, candidates: readonly Task[],
   }
   if (reason === undefined) return { going, spared, reason, isOverBudget: false }
   const gone = new Set(going)
-  const mayWork = (task: Task): boolean => standings.works(task) !== 'no'
+  const mayWork = (task: Task): boolean => ranking.works(task) !== 'no'
   const isOverBudget =
-    ready <= policy.minRunning && countSlots(standings, mayWork) - going.filter(mayWork).length <= policy.minRunning
-  for (const task of standings.view.tasksOfService(standings.service.id)) {
+    ready <= policy.minRunning && countSlots(ranking, mayWork) - going.filter(mayWork).length <= policy.minRunning
+  for (const task of ranking.view.tasksOfService(ranking.service.id)) {
     const isOther = task.slot !== best.slot && isMeantToRun(task) && !isOver(task) && !gone.has(task)
-    const uncertainty = isOther ? standings.uncertaintyOf(task) : undefined
+    const uncertainty = isOther ? ranking.uncertaintyOf(task) : undefined
     if (uncertainty !== undefined)
-      return { going, spared, reason: `${reason}; ${waitText(standings.view, task, uncertainty)}`, awaited: task, isOverBudget }
+      return { going, spared, reason: `${reason}; ${waitText(ranking.view, task, uncertainty)}`, awaited: task, isOverBudget }
   }
   return { going, spared, reason, isOverBudget }
 }
 
 /** Such a task may stay unknown indefinitely, so it is not kept for the sake of other unknown tasks. */
-function isInOutage(standings: Standings, task: Task): boolean {
-  return standings.uncertaintyOf(task)?.isBrief === false
+function isInOutage(ranking: TaskRanking, task: Task): boolean {
+  return ranking.uncertaintyOf(task)?.isBrief === false
 }
 
 /** Tasks of equal worth keep their order. */
-export function inOrderOfGoing({ worthOf }: Standings, tasks: readonly Task[]): readonly Task[] {
+export function inOrderOfGoing({ worthOf }: TaskRanking, tasks: readonly Task[]): readonly Task[] {
   const weighed = tasks.map((task) => ({ task, worth: worthOf(task) }))
   return weighed.sort((a, b) => a.worth - b.worth).map(({ task }) => task)
 }
@@ -84,31 +84,31 @@ export function inOrderOfGoing({ worthOf }: Standings, tasks: readonly Task[]): 
  * True if no slot that stays works, but one may come to. If none can, waiting would not avoid the gap, as with a lone replica.
  * A fixed `parallelism` does not wait for trials, and may ask for all slots at once.
  */
-function isLastThatWorks(standings: Standings, best: Task, leaving: ReadonlySet<number>): boolean {
-  const { view, service, spec, policy } = standings
-  const working = policy.parallelism === undefined ? standing.canary : standing.onTrial
-  if (standings.of(best) < working || (policy.parallelism ?? 0) >= desiredOf(view, spec)) return false
+function isLastThatWorks(ranking: TaskRanking, best: Task, leaving: ReadonlySet<number>): boolean {
+  const { view, service, spec, policy } = ranking
+  const working = policy.parallelism === undefined ? taskTier.canary : taskTier.onTrial
+  if (ranking.of(best) < working || (policy.parallelism ?? 0) >= desiredOf(view, spec)) return false
   const tolerated = new Set(isUnderWay(service.rollout) ? service.rollout?.failed : [])
   let isWorthWaiting = false
   for (const task of view.tasksOfService(service.id)) {
     if (leaving.has(task.slot)) continue
-    const works = standings.works(task, working)
-    if (works === 'yes' || (works === 'unknown' && isInOutage(standings, best))) return false
+    const works = ranking.works(task, working)
+    if (works === 'yes' || (works === 'unknown' && isInOutage(ranking, best))) return false
     const isAlive = task.node !== undefined && isMeantToRun(task) && !isOver(task) && !nodeIsGone(view, task)
-    isWorthWaiting ||= (isAlive || standings.returnsAfterReboot(task)) && !tolerated.has(task.slot)
+    isWorthWaiting ||= (isAlive || ranking.returnsAfterReboot(task)) && !tolerated.has(task.slot)
   }
   return isWorthWaiting
 }
 
 /** One slot stands for all steady slots of its version and node, unless a transfer may stop some, or some may be unobserved. */
-function countSlots(standings: Standings, counts: (task: Task) => boolean): number {
-  const { view, service, spec } = standings
+function countSlots(ranking: TaskRanking, counts: (task: Task) => boolean): number {
+  const { view, service, spec } = ranking
   const taskCounts = view.taskCounts(service.id)
   const isReady = (slot: number): boolean => [...view.tasksOfSlot(service.id, slot)].some(counts)
   let count = [...taskCounts.unsteady.unordered].filter(isReady).length
   for (const { steady, node } of sharesOf(taskCounts)) {
     const [first] = steady.unordered
-    if (spec.task.mounts !== undefined || standings.hasGapsOn(node)) count += [...steady.unordered].filter(isReady).length
+    if (spec.task.mounts !== undefined || ranking.hasGapsOn(node)) count += [...steady.unordered].filter(isReady).length
     else if (first !== undefined && isReady(first)) count += steady.size
   }
   return count

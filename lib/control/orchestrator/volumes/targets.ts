@@ -26,7 +26,7 @@ import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slo
 import type { View } from '../../../protocol/store/view.js'
 import { hasCapacityToReplace } from '../../../scheduler/index.js'
 import { evaluateStops, type StopDecision } from '../stops/evaluate-stops.js'
-import { Standings } from '../stops/standing.js'
+import { TaskRanking } from '../stops/task-ranking.js'
 import { isMeantToRun, isServing } from '../task-predicates.js'
 
 /** The slots that will run with the data. A job without a schedule runs only once. */
@@ -126,7 +126,7 @@ export function stopBlockerOf(
   const stopping = tasksWithData(view, names).filter(isServing)
   for (const id of new Set(stopping.map(({ service }) => service))) {
     const [service, own] = [view.service(id), stopping.filter((task) => task.service === id)]
-    const decision = service && evaluateStops(new Standings(view, service, nowMs, reports), own, 'replace')
+    const decision = service && evaluateStops(new TaskRanking(view, service, nowMs, reports), own, 'replace')
     if (decision?.reason !== undefined) return decision
   }
   return undefined

@@ -37,7 +37,7 @@ const pollMs = 500
 const findPath = `[ ! -e "$1" ] || exit 0; up=$1; until [ -e "$up/" ]; do up=\${up%/*}; done; [ -x "$up/" ] && exit 3; exit 4`
 
 /** What reading a volume has found out, besides its bytes. */
-interface Remarks {
+interface ArchiveWarnings {
   readonly omissions: string[]
   /** Why a restore would put the archive's database in the wrong directory. */
   misfit?: string
@@ -55,16 +55,16 @@ export class UnpausedData {
   /** One archive, closed by its `archived`. @throws {SkeinError} ERR_SKEIN_BUSY if another attempt may succeed */
   async *read(binding: string, choice: ModeChoice, signal: AbortSignal): AsyncGenerator<GroupItem> {
     const [node, { mode }] = [senderOf(this.#deps.store.view(), binding), choice.setting]
-    const remarks: Remarks = { omissions: [] }
-    const { omissions } = remarks
+    const warnings: ArchiveWarnings = { omissions: [] }
+    const { omissions } = warnings
     if (nodeLevelOf(node) < modesLevel)
       throw transferError(`the backup mode ${mode} needs a newer release on ${node.name}; upgrade that node`)
-    const chunks = mode === 'live' ? this.#live(binding, node, omissions, signal) : this.#serially(choice, node, remarks, signal)
+    const chunks = mode === 'live' ? this.#live(binding, node, omissions, signal) : this.#serially(choice, node, warnings, signal)
     for await (const bytes of chunks) yield { type: 'data', bytes }
-    if (remarks.misfit === undefined) return yield { type: 'archived', binding, omissions }
+    if (warnings.misfit === undefined) return yield { type: 'archived', binding, omissions }
     // The error makes the backup incomplete also for an older client, which does not keep the archive.
-    yield { type: 'archived', binding, omissions: [...omissions, remarks.misfit], isMisplaced: true }
-    throw transferError(remarks.misfit)
+    yield { type: 'archived', binding, omissions: [...omissions, warnings.misfit], isMisplaced: true }
+    throw transferError(warnings.misfit)
   }
 
   async *#live(name: string, node: Node, omissions: string[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
@@ -82,7 +82,7 @@ export class UnpausedData {
     }
   }
 
-  async *#serially(choice: ModeChoice, node: Node, remarks: Remarks, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  async *#serially(choice: ModeChoice, node: Node, warnings: ArchiveWarnings, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const [{ clock }, { binding, setting }] = [this.#deps, choice]
     const untilMs = clock.now() + (setting.timeoutMs ?? defaultCommandTimeoutMs)
     while (this.#running.has(binding)) {
@@ -92,13 +92,13 @@ export class UnpausedData {
     }
     this.#running.add(binding)
     try {
-      yield* this.#command(choice, node, remarks, signal)
+      yield* this.#command(choice, node, warnings, signal)
     } finally {
       this.#running.delete(binding)
     }
   }
 
-  async *#command(choice: ModeChoice, node: Node, remarks: Remarks, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  async *#command(choice: ModeChoice, node: Node, warnings: ArchiveWarnings, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const [{ store, clock, callTask }, { binding, service, setting }] = [this.#deps, choice]
     const { command = [], file, timeoutMs = defaultCommandTimeoutMs } = setting
     const running = (): readonly string[] =>
@@ -122,7 +122,7 @@ export class UnpausedData {
     )
     let marker: string | undefined
     const listener: ArchiveListener = {
-      onWarning: (text) => remarks.omissions.push(text),
+      onWarning: (text) => warnings.omissions.push(text),
       onMarker(path) {
         marker = posix.resolve('/', setting.target, path)
       },
@@ -139,23 +139,29 @@ export class UnpausedData {
       )
     }
     // The archive is complete, so a failed check must not fail the backup.
-    await this.#checkPipefail(choice, node, task, remarks, signal).catch(() => undefined)
+    await this.#checkPipefail(choice, node, task, warnings, signal).catch(() => undefined)
     const found = marker === undefined ? 'present' : await this.#find(node, task, marker, signal)
     if (found === 'hidden')
-      remarks.omissions.push(
+      warnings.omissions.push(
         `the user of ${service.spec.name} cannot see ${marker}, so check with a test restore that its archive belongs there`,
       )
     if (found === 'missing')
-      remarks.misfit = `the archive of its backup command would be restored as ${marker}, but the task keeps its database elsewhere; set path to the database's directory within ${setting.target}`
+      warnings.misfit = `the archive of its backup command would be restored as ${marker}, but the task keeps its database elsewhere; set path to the database's directory within ${setting.target}`
   }
 
   /** Nobody reads the warnings of a scheduled backup, so the finding is also recorded for the list of problems. */
-  async #checkPipefail(choice: ModeChoice, node: Node, task: string, remarks: Remarks, signal: AbortSignal): Promise<void> {
+  async #checkPipefail(
+    choice: ModeChoice,
+    node: Node,
+    task: string,
+    warnings: ArchiveWarnings,
+    signal: AbortSignal,
+  ): Promise<void> {
     const [{ store }, { binding, service, setting }] = [this.#deps, choice]
     const check = pipefailCheck(setting.command ?? [])
     const isLacking = check !== undefined && (await this.#exitCodeOf(check, node, task, signal)) === 3
     if (isLacking)
-      remarks.omissions.push(
+      warnings.omissions.push(
         `the backup script of ${service.spec.name} runs without pipefail, so a dump that fails within its pipeline counts as complete; ${pipefailAdvice}`,
       )
     const view = store.view()

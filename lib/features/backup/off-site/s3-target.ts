@@ -66,7 +66,7 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
     }).finally(() => sent.destroy())
   }
 
-  /** True if the rejection says how to mend the request. Requests that were sent together all learn the same. */
+  /** True if the rejection says how to fix the request. Requests that were sent together all learn the same. */
   function learnFrom({ headers, body }: S3Response, code: string, attempt: number): boolean {
     const region = String(headers['x-amz-bucket-region'] ?? textIn(body, 'Region'))
     const serverMs = Date.parse(textIn(body, 'ServerTime') || (headers.date ?? ''))

@@ -83,7 +83,7 @@ export class BlobController {
   }
 
   /** Has the holders verify their copies. A damaged copy is removed, and replaced from the other. */
-  doubt(blob: StoredBlob): void {
+  verifyCopies(blob: StoredBlob): void {
     const { callBlobStore, store } = this.#deps
     const { file } = blob
     if (file === undefined || this.#verifying.has(file)) return
@@ -168,7 +168,7 @@ export class BlobController {
       if (!failures.has(id)) logger.warn({ blob: shortDigest(blob.digest), error: messageOf(error) }, 'a blob was not copied')
       const untilMs = clock.now() + retryMs[isSkeinError(error, 'ERR_SKEIN_STORAGE') ? 'disk' : 'other']
       this.#failures.set(file, failures.set(id, { error, untilMs }))
-      if (isOneOf(error, ['ERR_SKEIN_CORRUPT', 'ERR_SKEIN_NOT_FOUND'])) this.doubt(blob)
+      if (isOneOf(error, ['ERR_SKEIN_CORRUPT', 'ERR_SKEIN_NOT_FOUND'])) this.verifyCopies(blob)
     } finally {
       this.#copying.delete(file)
     }

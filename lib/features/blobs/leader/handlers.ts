@@ -84,7 +84,7 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handler
       const spec = task && view.spec(task.service, task.specVersion)?.task
       const blob = spec && withLayers(view, blobsOfTask(spec), spec.namespace).find((each) => each.digest === digest)
       if (blob === undefined) throw missingBlob(digest)
-      if (isDoubted) deps.blobController().doubt(blob)
+      if (isDoubted) deps.blobController().verifyCopies(blob)
       return locate(view, blob, ref, deps.openSecret)
     },
   }

@@ -71,10 +71,10 @@ export class MachineHub {
    * Prepares for a stop, after which other code may start here. Versioned copies take no more commands, and leave a checkpoint.
    * Never rejects.
    */
-  async close(deserted: AbortSignal): Promise<void> {
+  async close(quorumGone: AbortSignal): Promise<void> {
     const { store, machines, clock } = this.#deps
     const over = new AbortController()
-    const unlisten = whenAborted(deserted, () => over.abort())
+    const unlisten = whenAborted(quorumGone, () => over.abort())
     const checkpoint = async (name: string): Promise<void> => {
       // A leader that stops too may hand over meanwhile. Without any leader the quorum is gone, and waiting is useless.
       for (let attempts = 0; attempts < 3 && !over.signal.aborted; attempts++) {

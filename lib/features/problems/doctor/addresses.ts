@@ -15,10 +15,10 @@ import {
 import { isLagging, overloadRemedy, remedyUnlessLagging } from '../../../model/nodes/overload.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
-import { type DoctorContext, findingOf, namesOf, nodeNames, type Remark, remarkOn, unknown, watch } from './findings.js'
+import { type CheckIssue, type DoctorContext, findingOf, namesOf, nodeIssues, nodeNames, unknown, watch } from './findings.js'
 
 /** Empty if a majority of the voters that stay are known to reach each other. */
-export function remarksOnLinks({ status, nodes, next, dials }: DoctorContext): readonly Remark[] {
+export function linkIssues({ status, nodes, next, dials }: DoctorContext): readonly CheckIssue[] {
   const unchecked = { code: 'links-unchecked' } as const
   // An upgrade from an older release must be able to begin.
   if ('remedy' in dials) return [{ ...unknown(unchecked, dials.remedy), state: dials.isLasting ? 'watch' : 'stop' }]
@@ -48,9 +48,9 @@ export function findAddresses(context: DoctorContext): Finding {
   const others = nodes.some(({ state }) => state === 'down') ? 'other nodes that are up' : 'other nodes'
   const fine = nodes.length === 1 ? 'there is no other node to connect to' : `the managers and the ${others} can reach each other`
   return findingOf('addresses', nodes.some(({ address }) => address === '') ? `${fine}, where they listen` : fine, [
-    ...(context.isHealthCheck ? [] : remarksOnDependants(context, dials)),
-    ...remarksOnClosed(context, dials),
-    ...remarkOn(untried, 'dials-untried', remedy, unknown),
+    ...(context.isHealthCheck ? [] : dependantIssues(context, dials)),
+    ...closedPortIssues(context, dials),
+    ...nodeIssues(untried, 'dials-untried', remedy, unknown),
   ])
 }
 
@@ -61,14 +61,14 @@ export function undiallable({ nodes, dials }: DoctorContext): readonly Node[] {
 }
 
 /** A worker without a manager counts as down, and its tasks are replaced. */
-function remarksOnDependants({ nodes, next }: DoctorContext, { dials }: DialReport): readonly Remark[] {
+function dependantIssues({ nodes, next }: DoctorContext, { dials }: DialReport): readonly CheckIssue[] {
   const managers = nodes.filter(({ role, state }) => role === 'manager' && state !== 'down')
   const ids = managers.map(({ id }) => id)
   const byManager = dependants(ids, dials)
   const workersOf = (id: string) =>
     among(nodes, byManager.get(id) ?? []).filter(({ availability, tasks }) => availability !== 'drain' || tasks > 0)
   const cutOff = ids.length < 2 ? [] : nodes.filter((node) => ids.every((id) => workersOf(id).includes(node)))
-  const ofSingle = managers.flatMap(({ id, name }): readonly Remark[] => {
+  const ofSingle = managers.flatMap(({ id, name }): readonly CheckIssue[] => {
     const workers = workersOf(id).filter((each) => !cutOff.includes(each))
     if (workers.length === 0 || (next ?? id) !== id) return []
     const reason = { code: 'single-manager-reachable', nodes: nodeNames(workers), manager: name } as const
@@ -79,7 +79,7 @@ function remarksOnDependants({ nodes, next }: DoctorContext, { dials }: DialRepo
   return [{ state: 'stop', reason: { code: 'no-manager-reachable', nodes: nodeNames(cutOff) }, remedy }, ...ofSingle]
 }
 
-function remarksOnClosed(context: DoctorContext, { dials }: DialReport): readonly Remark[] {
+function closedPortIssues(context: DoctorContext, { dials }: DialReport): readonly CheckIssue[] {
   const closed = undiallable(context)
   if (closed.length === 0) return []
   const details = closed.map(({ id, name, address }) => {

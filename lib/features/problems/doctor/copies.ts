@@ -1,4 +1,4 @@
-/** Names the stored images and files that lack copies, and the scheduled copies that failed. These are warnings, because the restart of a peer may be the cure. */
+/** Names the stored images and files that lack copies, and the scheduled copies that failed. These are warnings, because the restart of a peer may be the fix. */
 
 import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'

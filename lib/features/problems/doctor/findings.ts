@@ -1,4 +1,4 @@
-/** What the checks of `doctor` read, and how their remarks become a finding. Pure. */
+/** What the checks of `doctor` read, and how their issues become a finding. Pure. */
 
 import type { DialReport } from '../../../model/nodes/dials.js'
 import { listOf } from '../../../model/nodes/host-measures.js'
@@ -25,22 +25,22 @@ export interface DoctorContext {
 }
 
 /** A problem found on one or more nodes. */
-export interface Remark {
+export interface CheckIssue {
   readonly state: 'watch' | 'stop'
   readonly unknown?: true
   readonly reason: FindingReason
   readonly remedy: string
 }
 
-export function findingOf(check: Finding['check'], fine: string, remarks: readonly Remark[]): Finding {
-  if (remarks.length === 0) return { check, state: 'fine', text: fine }
+export function findingOf(check: Finding['check'], fine: string, issues: readonly CheckIssue[]): Finding {
+  if (issues.length === 0) return { check, state: 'fine', text: fine }
   return {
     check,
-    state: remarks.some(({ state }) => state === 'stop') ? 'stop' : 'watch',
-    ...(remarks.every((remark) => remark.unknown) && { unknown: true }),
-    text: remarks.map(({ reason }) => describeFindingReason(reason)).join('; '),
-    reasons: remarks.map(({ reason }) => reason),
-    remedy: remarks.map(({ remedy }) => remedy).join('; '),
+    state: issues.some(({ state }) => state === 'stop') ? 'stop' : 'watch',
+    ...(issues.every((issue) => issue.unknown) && { unknown: true }),
+    text: issues.map(({ reason }) => describeFindingReason(reason)).join('; '),
+    reasons: issues.map(({ reason }) => reason),
+    remedy: issues.map(({ remedy }) => remedy).join('; '),
   }
 }
 
@@ -54,11 +54,11 @@ export function listedWarning(check: Finding['check'], { id, title, detail, reme
   return warning(check, { code: 'problem-listed', problem: id, text }, remedy)
 }
 
-export function remarkOn(nodes: readonly Node[], code: NodeFindingCode, remedy: string, as = watch): readonly Remark[] {
+export function nodeIssues(nodes: readonly Node[], code: NodeFindingCode, remedy: string, as = watch): readonly CheckIssue[] {
   return nodes.length === 0 ? [] : [as({ code, nodes: nodeNames(nodes) }, remedy)]
 }
 
-export function watch(reason: FindingReason, remedy: string): Remark {
+export function watch(reason: FindingReason, remedy: string): CheckIssue {
   return { state: 'watch', reason, remedy }
 }
 
@@ -70,6 +70,6 @@ export function nodeNames(nodes: readonly Node[]): readonly string[] {
   return nodes.map(({ name }) => name)
 }
 
-export function unknown(reason: FindingReason, remedy: string): Remark {
+export function unknown(reason: FindingReason, remedy: string): CheckIssue {
   return { state: 'watch', unknown: true, reason, remedy }
 }

@@ -30,8 +30,8 @@ export function findHosts(reports: readonly HostReport[], known: readonly Node[]
     if (groups.size === 0)
       return [{ check, state: 'fine', text: `${fine[check]} on ${listOf(reports.map(({ nodeName }) => nodeName))}` }]
     return [...groups.values()].map(({ text, reason: problem = hostReasonOf(text), remedy, nodes }) => {
-      const remark = problem.code === 'unchecked' ? unknown : watch
-      return findingOf(check, '', [remark({ code: 'host-problem', nodes, problem, text }, remedy)])
+      const makeIssue = problem.code === 'unchecked' ? unknown : watch
+      return findingOf(check, '', [makeIssue({ code: 'host-problem', nodes, problem, text }, remedy)])
     })
   })
 }

@@ -16,8 +16,8 @@ import { describeQuorum } from '../../../model/reasons/finding.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node, NodeLoad } from '../../../protocol/contract/nodes.js'
-import { findAddresses, remarksOnLinks, undiallable } from './addresses.js'
-import { type DoctorContext, findingOf, namesOf, nodeNames, type Remark, remarkOn, unknown, watch } from './findings.js'
+import { findAddresses, linkIssues, undiallable } from './addresses.js'
+import { type CheckIssue, type DoctorContext, findingOf, namesOf, nodeIssues, nodeNames, unknown, watch } from './findings.js'
 
 export function findSafety(unsorted: DoctorContext): readonly Finding[] {
   // A manager of release 0.1.0 returns the nodes unsorted.
@@ -58,7 +58,7 @@ function findQuorum(context: DoctorContext): Finding {
       },
     ])
   const text = describeQuorum({ reachable, voters, needed })
-  const finding = findingOf('quorum', text, isMissed ? remarksOnLinks(context) : [])
+  const finding = findingOf('quorum', text, isMissed ? linkIssues(context) : [])
   return finding.state === 'fine' ? finding : { ...finding, text: `${text}; ${finding.text}` }
 }
 
@@ -88,23 +88,23 @@ function findSilent({ nodes, isStale }: DoctorContext): Finding {
   const ready = nodes.filter(({ state }) => state === 'ready')
   return findingOf('nodes', `${nodes.length} of ${nodes.length} are ready`, [
     ...(isStale ? [unknown({ code: 'no-leader' }, 'see quorum')] : []),
-    ...remarkOn(
+    ...nodeIssues(
       nodes.filter(({ state }) => state === 'down'),
       'nodes-down',
       'start what is down, or remove it (skein node rm); if it runs, check the firewalls (skein server add updates ufw)',
     ),
-    ...remarkOn(
+    ...nodeIssues(
       nodes.filter(({ state }) => state === 'degraded' || state === 'unknown'),
       'nodes-not-ready',
       'wait a moment',
     ),
-    ...remarkOn(
+    ...nodeIssues(
       ready.filter((node) => node.load !== undefined && !isTelling(node.load) && softwareOf(node)?.level === 1),
       'nodes-too-old',
       'check these manually',
       unknown,
     ),
-    ...remarkOn(
+    ...nodeIssues(
       ready.filter(({ load }) => load === undefined),
       'nodes-not-reporting',
       'try again in a moment',
@@ -125,7 +125,7 @@ function findReleases({ status: { level = 1 }, nodes }: DoctorContext): Finding 
   const releases = versions.map(([version, its]) => ({ version, nodes: nodeNames(its) }))
   return findingOf('releases', `all run ${versions[0]?.[0] ?? 'the same'}, level ${level}`, [
     ...(versions.length < 2 ? [] : [watch({ code: 'mixed-releases', releases }, 'upgrade the older ones too, managers first')]),
-    ...remarkOn(
+    ...nodeIssues(
       nodes.filter((node) => softwareOf(node) === undefined),
       'nodes-not-registered',
       'see nodes',
@@ -147,14 +147,14 @@ function findCertificates(context: DoctorContext): Finding {
     fine: (least) => `the first expires in ${span(nodes.reduce((first, node) => Math.min(first, leftMs(node)), least))}`,
     without: 'none is shown',
     more: [
-      ...remarkOn(expired, 'certificates-expired', lockedOutRemedy),
-      ...remarkOn(renewing, 'renewal-pending', 'wait for it (skein ca show)'),
-      ...remarksOnRoutes(authority),
+      ...nodeIssues(expired, 'certificates-expired', lockedOutRemedy),
+      ...nodeIssues(renewing, 'renewal-pending', 'wait for it (skein ca show)'),
+      ...routeIssues(authority),
     ],
   })
 }
 
-function remarksOnRoutes({ routes = [] }: CertificateAuthority): readonly Remark[] {
+function routeIssues({ routes = [] }: CertificateAuthority): readonly CheckIssue[] {
   const remedies = {
     acme: 'fix the cause, then order again with skein certificate renew',
     secret: 'name a new secret in the route',
@@ -171,7 +171,7 @@ function findClocks(context: DoctorContext): Finding {
     check: 'clocks',
     fine: (most) => `within ${span(most)} of the leader's`,
     without: 'not compared yet',
-    more: remarkOn(missing, 'clocks-uncompared', 'try again in a minute', unknown),
+    more: nodeIssues(missing, 'clocks-uncompared', 'try again in a minute', unknown),
   })
 }
 
@@ -180,7 +180,7 @@ function findSyncs(context: DoctorContext): Finding {
     check: 'log',
     fine: (most) => `written and synced within ${span(most)}`,
     without: 'nothing was written yet',
-    more: remarkOn(
+    more: nodeIssues(
       context.nodes.filter(({ load }) => isStalled(load)),
       'disks-stalled',
       stalledDiskRemedy,
@@ -206,9 +206,9 @@ function findDatagrams(context: DoctorContext): Finding {
       .filter(Boolean)
       .join('; ')
   })
-  if (blocked.length > 0) return findingOf('datagrams', '', remarkOn(blocked, 'datagrams-blocked', remedy))
+  if (blocked.length > 0) return findingOf('datagrams', '', nodeIssues(blocked, 'datagrams-blocked', remedy))
   const isUsed = nodes.some(({ load }) => load?.datagrams !== undefined)
-  return findingOf('datagrams', isUsed ? 'they pass' : 'not used', remarksOnUntold(nodes))
+  return findingOf('datagrams', isUsed ? 'they pass' : 'not used', unreportedIssues(nodes))
 }
 
 function findDisks(context: DoctorContext): Finding {
@@ -225,7 +225,7 @@ interface Measure {
   fine(worst: number): string
   /** The text used when nodes report health data, but none reports this value. */
   readonly without: string
-  readonly more?: readonly Remark[]
+  readonly more?: readonly CheckIssue[]
 }
 
 function findMeasured({ nodes, next, nowMs }: DoctorContext, { check, fine, without, more = [] }: Measure): Finding {
@@ -248,18 +248,18 @@ function findMeasured({ nodes, next, nowMs }: DoctorContext, { check, fine, with
     some.length === bad.length ? measure.remedy : `for ${namesOf(some)}, ${measure.remedy}`
   const affected = bad.map(({ node }) => node)
   const remedy = check === 'log' ? remedyUnlessLagging(affected, advise) : measure.remedy
-  const remarks: Remark[] = bad.length === 0 ? [] : [{ state: isStop ? 'stop' : 'watch', reason, remedy }]
+  const issues: CheckIssue[] = bad.length === 0 ? [] : [{ state: isStop ? 'stop' : 'watch', reason, remedy }]
   const [worst] = measured
   const concerned = check === 'log' ? nodes.filter(({ role }) => role === 'manager') : nodes
-  return findingOf(check, worst === undefined ? without : fine(worst.value), [...remarks, ...remarksOnUntold(concerned), ...more])
+  return findingOf(check, worst === undefined ? without : fine(worst.value), [...issues, ...unreportedIssues(concerned), ...more])
 }
 
 /** A node that is down has its own line. */
-function remarksOnUntold(nodes: readonly Node[]): readonly Remark[] {
+function unreportedIssues(nodes: readonly Node[]): readonly CheckIssue[] {
   const up = nodes.filter(({ state }) => state !== 'down')
   const untold = up.filter(({ load }) => load === undefined || !isTelling(load))
   if (untold.length === up.length) return [unknown({ code: 'no-measurements' }, 'see nodes')]
-  return remarkOn(untold, 'nodes-unmeasured', 'see nodes', unknown)
+  return nodeIssues(untold, 'nodes-unmeasured', 'see nodes', unknown)
 }
 
 /**

@@ -14,7 +14,7 @@ export const times = {
   holdMs: 10_000,
   holdMsMax: 600_000,
   /** A problem that stays away this long has stopped flapping. */
-  calmMs: 1_800_000,
+  stableMs: 1_800_000,
   /** A new leader must learn again what its predecessor knew, such as the errors of routes, before absence means anything. */
   warmUpMs: 20_000,
   /** An episode that is over, and whose beginning could not be delivered, is dropped after this time. */
@@ -64,7 +64,7 @@ export class Episodes {
         continue
       }
       episode.problem = problem
-      // Doubt keeps an episode open, but wakes nobody.
+      // An unknown state keeps an episode open, but wakes nobody.
       const lastedMs = episode.lastSeenMs === this.#checkedAtMs && problem.unknown === undefined ? nowMs - this.#checkedAtMs : 0
       episode.presentMs += lastedMs
       episode.criticalMs = problem.severity === 'critical' ? (episode.criticalMs ?? 0) + lastedMs : 0
@@ -74,7 +74,7 @@ export class Episodes {
       const retentionMs = episode.presentMs >= times.beginMs ? times.undeliveredMs : times.holdMs
       if (!noticed.has(id) && nowMs - episode.lastSeenMs >= retentionMs) this.#open.delete(id)
     }
-    for (const [id, { atMs }] of this.#ended) if (nowMs - atMs > times.calmMs && !this.#open.has(id)) this.#ended.delete(id)
+    for (const [id, { atMs }] of this.#ended) if (nowMs - atMs > times.stableMs && !this.#open.has(id)) this.#ended.delete(id)
     this.#checkedAtMs = nowMs
   }
 

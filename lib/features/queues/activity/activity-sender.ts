@@ -7,7 +7,7 @@ import type { AttemptActivity } from './attempt-activity.js'
 type SenderDeps = Pick<HolderDeps, 'caller' | 'clock' | 'random'> & { readonly queue: string }
 
 const sendEveryMs = 100
-/** Without news, an empty batch finds out whether the leader has changed. */
+/** Without updates, an empty batch finds out whether the leader has changed. */
 const idleTicks = 10
 const deadlineMs = 2_000
 
@@ -40,9 +40,11 @@ export class ActivitySender {
   /** Never rejects. What a failed call carried stays unconfirmed. */
   async #send(): Promise<void> {
     if (this.#isSending) return
-    const news = [...this.#running].filter(({ hasNews }) => hasNews).map((activity) => ({ activity, ...activity.unconfirmed() }))
-    if (news.length === 0 && ++this.#ticks < idleTicks) return
-    const [{ caller, random, queue }, batch] = [this.#deps, news.slice(0, fitting(news))]
+    const updates = [...this.#running]
+      .filter(({ hasUpdates }) => hasUpdates)
+      .map((activity) => ({ activity, ...activity.unconfirmed() }))
+    if (updates.length === 0 && ++this.#ticks < idleTicks) return
+    const [{ caller, random, queue }, batch] = [this.#deps, updates.slice(0, fitting(updates))]
     for (const { activity } of batch) if (this.#running.delete(activity)) this.#running.add(activity)
     this.#ticks = 0
     this.#isSending = true

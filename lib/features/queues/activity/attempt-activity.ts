@@ -23,7 +23,7 @@ export class AttemptActivity {
     this.#turn = turn
   }
 
-  get hasNews(): boolean {
+  get hasUpdates(): boolean {
     return this.#updates > this.#confirmedUpdates || this.#unconfirmed.lines.length > 0
   }
 

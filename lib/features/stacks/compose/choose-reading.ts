@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../base/errors.js'
 import type { StackMode, StackReading } from '../../../model/stacks/stack-mode.js'
 
-export interface Wishes {
+export interface DialectOptions {
   readonly mode?: StackMode | undefined
   /** Overrides what the stack remembers. */
   readonly reading?: StackMode | undefined
@@ -38,31 +38,39 @@ export interface Choice {
 export function chooseReading(
   files: Readonly<Record<StackMode, Candidate>>,
   deployed: ReadonlyMap<string, Deployed>,
-  wishes: Wishes,
+  dialectOptions: DialectOptions,
 ): Choice {
   const { swarm, compose } = files
   const [earlier, later] = [deployed.get(swarm.name), deployed.get(compose.name)]
-  const written = wishes.isCompose ? compose.mode : swarm.mode
-  const isInMode = (wishes.mode ?? written) === 'compose'
-  const isWished = wishes.reading === undefined ? wishes.isCompose || isInMode : wishes.reading === 'compose'
-  const follows = isWished || (wishes.reading === undefined && (earlier?.project ?? later?.project) !== undefined)
+  const written = dialectOptions.isCompose ? compose.mode : swarm.mode
+  const isInMode = (dialectOptions.mode ?? written) === 'compose'
+  const isWished =
+    dialectOptions.reading === undefined ? dialectOptions.isCompose || isInMode : dialectOptions.reading === 'compose'
+  const follows = isWished || (dialectOptions.reading === undefined && (earlier?.project ?? later?.project) !== undefined)
   // A stack that Compose's rules have named is another project, unless they give it this name.
   const keepsName =
     earlier !== undefined && (earlier.project === undefined || earlier.project.toLowerCase() === compose.name.toLowerCase())
   if (keepsName && swarm.name !== compose.name && later?.project !== undefined) {
-    const hint = wishes.isCompose ? 'choose one with -p' : 'name the one that you mean'
+    const hint = dialectOptions.isCompose ? 'choose one with -p' : 'name the one that you mean'
     const message = `these files may be the stack ${swarm.name} or, as Compose names it, ${compose.name}, and both exist; ${hint}`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'stack' })
   }
   const name = follows && !keepsName ? compose.name : swarm.name
   const found = deployed.get(name)
   const isComposeRead = found === undefined ? follows : found.project !== undefined || (isInMode && found.mode === 'swarm')
-  const reading = wishes.reading ?? (isComposeRead ? 'compose' : 'swarm')
-  const mode = written ?? files[reading].mode ?? (wishes.mode === undefined ? impliedMode(found, earlier, wishes) : undefined)
+  const reading = dialectOptions.reading ?? (isComposeRead ? 'compose' : 'swarm')
+  const mode =
+    written ??
+    files[reading].mode ??
+    (dialectOptions.mode === undefined ? impliedMode(found, earlier, dialectOptions) : undefined)
   return { name, reading, mode, project: found?.project ?? compose.name }
 }
 
-function impliedMode(found: Deployed | undefined, namesake: Deployed | undefined, { isCompose }: Wishes): StackMode | undefined {
+function impliedMode(
+  found: Deployed | undefined,
+  namesake: Deployed | undefined,
+  { isCompose }: DialectOptions,
+): StackMode | undefined {
   if (found?.isDown === false) return undefined
   if (isCompose) return found?.mode ?? 'compose'
   return (found ?? namesake)?.mode === 'compose' ? 'compose' : undefined

@@ -6,14 +6,14 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { withChangesOnTop } from '../../../model/stacks/held-spec.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeLabels, type StackMode } from '../../../model/stacks/stack-mode.js'
-import type { Wishes } from './choose-reading.js'
+import type { DialectOptions } from './choose-reading.js'
 import type { FindDeployed } from './deployed.js'
 import { type Payloads, type Supply, stackOf } from './load-from.js'
 import { type Chosen, Project } from './project.js'
 
 interface Loaded {
   readonly project: Project
-  readonly wishes: Wishes
+  readonly dialectOptions: DialectOptions
   readonly chosen: Chosen
   /** A copy that shows whether the caller has changed the stack. Only kept if the readings differ. */
   readonly pristine: Stack | undefined
@@ -26,8 +26,8 @@ const loadedStacks = new WeakMap<Stack['warnings'], Loaded>()
  * @param find Without it the stack counts as new, until `settled` knows better.
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION
  */
-export async function loadProject(supply: Supply, wishes: Wishes, find?: FindDeployed): Promise<Stack> {
-  return await load(new Project(supply, 'payloads'), wishes, find)
+export async function loadProject(supply: Supply, dialectOptions: DialectOptions, find?: FindDeployed): Promise<Stack> {
+  return await load(new Project(supply, 'payloads'), dialectOptions, find)
 }
 
 /**
@@ -37,9 +37,9 @@ export async function loadProject(supply: Supply, wishes: Wishes, find?: FindDep
 export async function settled(stack: Stack, mode: StackMode | undefined, find: FindDeployed): Promise<Stack> {
   const before = loadedStacks.get(stack.warnings)
   if (before === undefined || stack.name !== before.chosen.name) return stack
-  const wishes = { ...before.wishes, mode: mode ?? before.wishes.mode }
-  if (!before.chosen.isTentative && wishes.mode === before.wishes.mode) return stack
-  const again = await load(before.project, wishes, find)
+  const dialectOptions = { ...before.dialectOptions, mode: mode ?? before.dialectOptions.mode }
+  if (!before.chosen.isTentative && dialectOptions.mode === before.dialectOptions.mode) return stack
+  const again = await load(before.project, dialectOptions, find)
   const { chosen } = loadedStacks.get(again.warnings) as Loaded
   const isSame = !chosen.isDisputed || (chosen.reading === before.chosen.reading && chosen.name === stack.name)
   if (isSame) {
@@ -71,12 +71,12 @@ function withEdits(other: Stack, pristine: Stack, edited: Stack): Stack {
   return { ...other, ...Object.fromEntries(changed), services }
 }
 
-async function load(project: Project, wishes: Wishes, find: FindDeployed | undefined): Promise<Stack> {
-  const chosen = await project.choose(wishes, find)
+async function load(project: Project, dialectOptions: DialectOptions, find: FindDeployed | undefined): Promise<Stack> {
+  const chosen = await project.choose(dialectOptions, find)
   const outline = { ...chosen.outline, services: marked(chosen.outline.services, chosen) }
   const stack = stackOf(chosen.parsed, outline, chosen.payloads as Payloads, project.supply.cwd)
   const pristine = chosen.isDisputed ? structuredClone(stack) : undefined
-  loadedStacks.set(stack.warnings, { project, wishes, chosen, pristine })
+  loadedStacks.set(stack.warnings, { project, dialectOptions, chosen, pristine })
   return stack
 }
 

@@ -5,7 +5,7 @@ import { copyInput } from '../../../base/copy.js'
 import { rejectUnknownOptions } from '../../../model/options.js'
 import type { Stack, StackOutline } from '../../../model/stacks/loaded-stack.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
-import type { Wishes } from './choose-reading.js'
+import type { DialectOptions } from './choose-reading.js'
 import { destinationOf, type ListNodes, type ListServices, type Supply } from './load-from.js'
 import { loadProject } from './load-project.js'
 import { printStack } from './print-stack.js'
@@ -63,10 +63,10 @@ export async function outlineStack(
 }
 
 /** Reads a project without the files of its secrets and configs, and as if its stack were new. */
-export async function outlineProject(supply: Supply, wishes: Wishes): Promise<Chosen> {
+export async function outlineProject(supply: Supply, dialectOptions: DialectOptions): Promise<Chosen> {
   const destination =
     destinationOf(supply.nodes, supply.services) ?? (async () => ({ hasEngine: true, running: [], isAssumed: true }))
-  return await new Project({ ...supply, destination }, 'specs').choose(wishes)
+  return await new Project({ ...supply, destination }, 'specs').choose(dialectOptions)
 }
 
 /** @internal */

@@ -8,7 +8,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackOutline } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
 import { type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
-import { type Choice, chooseReading, type Wishes } from './choose-reading.js'
+import { type Choice, chooseReading, type DialectOptions } from './choose-reading.js'
 import { type Difference, differencesOf, differenceWarnings, evidenceIn } from './compare-readings.js'
 import type { FindDeployed } from './deployed.js'
 import {
@@ -73,13 +73,16 @@ export class Project {
    * @param find Without it, the stack counts as new.
    * @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION
    */
-  async choose(wishes: Wishes, find?: FindDeployed): Promise<Chosen> {
+  async choose(dialectOptions: DialectOptions, find?: FindDeployed): Promise<Chosen> {
     const attempts = [await this.#attempt('swarm'), await this.#attempt('compose')] as const
     // A mistake in the files is reported without a wait for the cluster.
-    const { files, found, ...first } = await this.#choice(wishes, attempts.some(({ outline }) => outline) ? find : undefined)
+    const { files, found, ...first } = await this.#choice(
+      dialectOptions,
+      attempts.some(({ outline }) => outline) ? find : undefined,
+    )
     const [swarm, compose] = [await this.#attempt('swarm', first.name), await this.#attempt('compose', first.name)]
     const differences = this.#compare(swarm, compose)
-    const isGuessed = wishes.isCompose && wishes.reading === undefined && first.reading === 'swarm'
+    const isGuessed = dialectOptions.isCompose && dialectOptions.reading === undefined && first.reading === 'swarm'
     const reading = isGuessed ? readingOfRunning(first.name, found?.specs ?? [], differences) : first.reading
     const { parsed, outline, payloads, error } = { swarm, compose }[reading]
     if (parsed === undefined || outline === undefined) throw reading === 'swarm' && compose.outline ? withAdvice(error) : error
@@ -117,7 +120,7 @@ export class Project {
    * The stack's name. It needs no valid services, and asks the cluster only if the two readings disagree.
    * @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION
    */
-  async name(wishes: Wishes, find: FindDeployed): Promise<string> {
+  async name(dialectOptions: DialectOptions, find: FindDeployed): Promise<string> {
     const { stack, read } = this.supply
     checkStackName(stack)
     if (stack !== undefined) return stack
@@ -125,14 +128,14 @@ export class Project {
     if (set) return asStackName(set) || 'stack'
     const [swarm, compose] = [await this.#attempt('swarm'), await this.#attempt('compose')].map(namedOf)
     if (compose !== undefined && (swarm ?? compose).name === compose.name) return compose.name
-    if (compose !== undefined) return (await this.#choice(wishes, find)).name
+    if (compose !== undefined) return (await this.#choice(dialectOptions, find)).name
     const { setting } = await earlySettingsOf(this.supply, 'compose', (path) => readContent(path, read))
     const name = asStackName((await setting('COMPOSE_PROJECT_NAME')) ?? '')
     if (name === '') throw (await this.#attempt('compose')).error
     return name
   }
 
-  async #choice(wishes: Wishes, find: FindDeployed | undefined) {
+  async #choice(dialectOptions: DialectOptions, find: FindDeployed | undefined) {
     const [swarm, compose] = [await this.#attempt('swarm'), await this.#attempt('compose')].map(namedOf)
     const unread = { name: this.supply.stack ?? 'stack' }
     const files = { swarm: swarm ?? compose ?? unread, compose: compose ?? swarm ?? unread }
@@ -142,7 +145,7 @@ export class Project {
       const found = await find?.(name, named)
       if (found !== undefined) deployed.set(name, found)
     }
-    const choice = chooseReading(files, deployed, checked(wishes))
+    const choice = chooseReading(files, deployed, checked(dialectOptions))
     return { ...choice, files, found: deployed.get(choice.name) }
   }
 
@@ -180,13 +183,13 @@ export class Project {
   }
 }
 
-function checked(wishes: Wishes): Wishes {
+function checked(dialectOptions: DialectOptions): DialectOptions {
   for (const option of ['mode', 'reading'] as const) {
-    const got = wishes[option]
+    const got = dialectOptions[option]
     if (got !== undefined && !stackModes.includes(got))
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected compose or swarm`, { option, got })
   }
-  return wishes
+  return dialectOptions
 }
 
 function withoutEnvFileProblems(parsed: ParsedFiles): ParsedFiles {

@@ -3,7 +3,7 @@
 import type { PayloadKind } from '../../../model/data/payload.js'
 import type { StackOutline, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
-import type { Wishes } from './choose-reading.js'
+import type { DialectOptions } from './choose-reading.js'
 import type { Field } from './fields.js'
 import { outlineProject } from './load.js'
 import { accepted, originFrom, readPayload, type Supply } from './load-from.js'
@@ -42,9 +42,9 @@ const keysOfPath: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** @throws {SkeinError} as `loadStack` */
-export async function surveyStack(supply: Supply, wishes: Wishes): Promise<StackSurvey> {
+export async function surveyStack(supply: Supply, dialectOptions: DialectOptions): Promise<StackSurvey> {
   const destination = async () => ({ hasEngine: true, running: [] })
-  const { parsed, outline: stack } = await outlineProject({ ...supply, destination }, wishes)
+  const { parsed, outline: stack } = await outlineProject({ ...supply, destination }, dialectOptions)
   const configs = new Map<string, Uint8Array>()
   for (const desired of parsed.configs)
     configs.set(desired.name, (await readPayload('config', desired, parsed.diagnostics, supply.read)).data)

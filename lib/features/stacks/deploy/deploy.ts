@@ -36,7 +36,7 @@ import { discardContainers, recreate } from './recreate.js'
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
 import { runOnLeader } from './submit.js'
-import { remarkOnChange, suggestRouting, warningsSoFar, warnOfInterruptions } from './warnings.js'
+import { emitDeployRemarks, suggestRouting, warningsSoFar, warnOfInterruptions } from './warnings.js'
 
 const kinds = ['secret', 'config'] as const
 /** A deploy starts over each time another deploy of the stack has written first. Each of those costs it about two attempts. */
@@ -79,7 +79,7 @@ export async function deployLoaded(
   const isConfirmed = confirm !== undefined && !o.acceptsAny
   const first = await prepareDeploy(flow, inputStack, o)
   rejectChangedStack(first, ifVersion)
-  await remarkOnChange(flow, first)
+  await emitDeployRemarks(flow, first)
   await suggestRouting(
     flow,
     first.routingHints.filter(({ isNew }) => isNew),

@@ -17,7 +17,7 @@ import type { DeployRecord } from './deploy-record.js'
 import { isProof, type ReportedRun, RunReport } from './run-report.js'
 
 /** A follower without a deadline gives up after this long without a leader. */
-const patienceMs = 60_000
+const noLeaderTimeoutMs = 60_000
 const retryMs = 250
 /** The leader enforces the same deadline, and its error says more. This is how long the follower waits for that error. */
 const resultGraceMs = 500
@@ -182,7 +182,7 @@ export class ReleaseFollower {
   async #read(): Promise<ReleaseReading> {
     const flow = this.#flow
     const { clock, call } = flow
-    const endMs = Number.isFinite(this.#endMs) ? this.#endMs : clock.now() + patienceMs
+    const endMs = Number.isFinite(this.#endMs) ? this.#endMs : clock.now() + noLeaderTimeoutMs
     for (; clock.now() < endMs; await pause(clock, retryMs, call.signal)) {
       flow.throwIfAborted()
       const response = this.#readOnce({ ...signalOf(call), deadlineMs: Math.min(10_000, Math.max(retryMs, endMs - clock.now())) })

@@ -14,7 +14,7 @@ import { intentOf } from './intent.js'
 import { checkPlanOptions, planOptions } from './options.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
 import { loadSource } from './source.js'
-import { remarkOnChange, suggestRouting, warningsSoFar } from './warnings.js'
+import { emitDeployRemarks, suggestRouting, warningsSoFar } from './warnings.js'
 
 export async function planStack(deps: ClientDeps, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
   const flow = new Workflow<StackEvent>(deps, 'stacks.plan', o, planOptions)
@@ -25,7 +25,7 @@ export async function planStack(deps: ClientDeps, source: StackSource, o: PlanOp
 export async function planLoaded(flow: Workflow, inputStack: Stack, o: PrepareOptions): Promise<StackPlan> {
   const prepared = await prepareDeploy(flow, inputStack, { ...o, isPlan: true })
   const { stack, services } = prepared
-  await remarkOnChange(flow, prepared)
+  await emitDeployRemarks(flow, prepared)
   await suggestRouting(flow, prepared.routingHints)
   warnOfZeroReplicas(flow, stack.services, [...services.update, ...services.unchanged])
   const planner = new ReleasePlanner({ ...intentOf(stack.services, services, o), sharesAddresses: true })

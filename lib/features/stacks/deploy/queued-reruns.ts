@@ -5,7 +5,7 @@ import type { Workflow } from '../../../control/client/workflow.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 
 /** As long as any other wait without progress. */
-const patienceMs = 60_000
+const progressTimeoutMs = 60_000
 const pollMs = 250
 
 export function isQueued({ gate }: Service): boolean {
@@ -16,7 +16,7 @@ export function isQueued({ gate }: Service): boolean {
 export async function awaitPreviousRuns(flow: Workflow, services: readonly Service[]): Promise<readonly string[]> {
   const { clock, cluster } = flow
   // Part of the caller's time is left for the reruns themselves.
-  const endMs = clock.now() + Math.min(patienceMs, (flow.remainingMs ?? Infinity) / 2)
+  const endMs = clock.now() + Math.min(progressTimeoutMs, (flow.remainingMs ?? Infinity) / 2)
   let queued = services.filter(isQueued)
   for (const { name, why } of queued) flow.note('rollout', `the services are restored; ${name} ${why}`)
   while (queued.length > 0 && clock.now() < endMs) {

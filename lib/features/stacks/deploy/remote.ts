@@ -5,7 +5,7 @@ import type { Workflow } from '../../../control/client/workflow.js'
 import { abilitiesOf, driverOf } from '../../../model/nodes/driver-abilities.js'
 import { remoteAbilitiesIn } from '../../../model/nodes/driver-status.js'
 import { resolveDependency } from '../../../model/spec/order.js'
-import { objectionsOfRemote, ownImageObjection } from '../../../model/spec/remote-needs.js'
+import { ownImageViolation, remoteDriverViolations } from '../../../model/spec/remote-needs.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { InNamespace } from '../../../model/tenants/namespace.js'
@@ -21,10 +21,10 @@ export async function rejectUnsupportedOnRemote(flow: Workflow, stack: Stack, ow
   const problems = candidates.flatMap((spec) => {
     const can = remoteAbilitiesIn(nodes, driverOf(spec.task))
     if (can === undefined) return []
-    const objections = objectionsOfRemote(spec, can, stack.services, owner)
-    if (isBuiltForSkein(stack, spec)) objections.push(ownImageObjection(spec))
-    if (objections.length === 0) warnOfDependencies(flow, spec)
-    return objections.map((objection) => ({ ...objection, kind: 'service' as const, name: spec.name }))
+    const violations = remoteDriverViolations(spec, can, stack.services, owner)
+    if (isBuiltForSkein(stack, spec)) violations.push(ownImageViolation(spec))
+    if (violations.length === 0) warnOfDependencies(flow, spec)
+    return violations.map((violation) => ({ ...violation, kind: 'service' as const, name: spec.name }))
   })
   const [first] = problems
   if (first === undefined) return

@@ -27,8 +27,8 @@ import {
   otherCheckoutsOf,
   type PathGroup,
   routeOf,
-  type Surroundings,
   sentBefore,
+  type UploadContext,
   writablePaths,
 } from './travel.js'
 
@@ -162,7 +162,7 @@ class FilesPlan {
   }
 
   /** Undefined if the mounts stay those of the node's own path. */
-  async #sentOf(group: PathGroup, around: Surroundings): Promise<Sent | undefined> {
+  async #sentOf(group: PathGroup, around: UploadContext): Promise<Sent | undefined> {
     const { path, source, send } = group
     const route = routeOf(group, around)
     if (route.type === 'send') return await this.#packed(group, around)
@@ -180,7 +180,7 @@ class FilesPlan {
     return this.#stay(group, 'the cluster already has it from its node', isData ? undefined : 'note')
   }
 
-  async #packed(group: PathGroup, around: Surroundings): Promise<Sent | undefined> {
+  async #packed(group: PathGroup, around: UploadContext): Promise<Sent | undefined> {
     const { path, source, send, copy, uses, isWritten } = group
     const before = sentBefore(group, around.running)
     const hasCopy = isWritten && (before?.copy === copy || isCopied(group, around))
@@ -209,8 +209,8 @@ class FilesPlan {
     if (upload === undefined) return undefined
     this.#read.push({ path: source, services, upload })
     if (isWritten && !hasCopy) {
-      const fate = `they write to a copy on their node, not to ${source}, and stay on that node once it holds data`
-      this.#report('note', `${source} is sent, and its tasks may write it: ${fate}; add :ro if they only read it`)
+      const consequence = `they write to a copy on their node, not to ${source}, and stay on that node once it holds data`
+      this.#report('note', `${source} is sent, and its tasks may write it: ${consequence}; add :ro if they only read it`)
     }
     const inner = isWritten ? undefined : writablePaths(around.specs).find((other) => isInside(other, path))
     if (inner !== undefined)
@@ -218,7 +218,7 @@ class FilesPlan {
     return { source, digest: upload.digest, ...(isWritten && { copy }) }
   }
 
-  #warnOfLeftData(group: PathGroup, sent: Sent | undefined, around: Surroundings): void {
+  #warnOfLeftData(group: PathGroup, sent: Sent | undefined, around: UploadContext): void {
     const { source, path, copy } = group
     if (sentBefore(group, around.running)?.copy === copy && sent?.copy !== copy) {
       const where = `stays in the volume ${copyPathOf(copy)}, which they no longer mount (skein volume ls)`
@@ -231,7 +231,7 @@ class FilesPlan {
   }
 
   /** A relative path starts at the checkout. Tasks must not lose sight of their data because a deploy is typed in another one. */
-  async #keepPathOnNodes(group: PathGroup, around: Surroundings): Promise<void> {
+  async #keepPathOnNodes(group: PathGroup, around: UploadContext): Promise<void> {
     const { path, source, uses } = group
     const [earlier, ...more] = otherCheckoutsOf(group, around)
     const outer = [...this.#nodePaths].findLast(([each]) => isInside(path, each))

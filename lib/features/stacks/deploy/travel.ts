@@ -26,7 +26,7 @@ export interface PathGroup extends Pick<StackPath, 'path' | 'name' | 'files'> {
   readonly source: string
 }
 
-export interface Surroundings {
+export interface UploadContext {
   readonly specs: readonly ServiceSpec[]
   /** The specs of the cluster's services. */
   readonly running: readonly ServiceSpec[]
@@ -70,7 +70,7 @@ export function groupsOf(stack: string, paths: readonly StackPath[], specs: read
   return groups.sort((a, b) => a.path.length - b.path.length)
 }
 
-export function routeOf(group: PathGroup, around: Surroundings): Route {
+export function routeOf(group: PathGroup, around: UploadContext): Route {
   const { path, uses, send } = group
   if (send === false) return { type: 'stay', why: 'declined' }
   if (send === undefined && isOnNode(group, around)) return { type: 'stay', why: 'on-node' }
@@ -84,7 +84,7 @@ export function routeOf(group: PathGroup, around: Surroundings): Route {
 }
 
 /** A binding counts too, because the data of a removed stack is still on its node. */
-export function isOnNode(group: PathGroup, around: Surroundings): boolean {
+export function isOnNode(group: PathGroup, around: UploadContext): boolean {
   const { path } = group
   const { running, bound } = around
   const isMounted = mountsOf(running).some((mount) => mount.type === 'bind' && mount.source === path)
@@ -92,28 +92,28 @@ export function isOnNode(group: PathGroup, around: Surroundings): boolean {
   return isThere && sentBefore(group, running) === undefined
 }
 
-export function isInVolume({ volume }: PathGroup, { running, bound }: Surroundings): boolean {
+export function isInVolume({ volume }: PathGroup, { running, bound }: UploadContext): boolean {
   return isBound(volume, bound) || mountsOf(running).some((mount) => mount.type === 'volume' && mount.source === volume)
 }
 
 /** The copy of a global service is bound to no node, and is listed as the engine's volume. */
-export function isCopied({ copy }: PathGroup, { bound }: Surroundings): boolean {
+export function isCopied({ copy }: PathGroup, { bound }: UploadContext): boolean {
   return isBound(copyPathOf(copy), bound) || isBound(filesVolumeOf({}, copyPathOf(copy)), bound)
 }
 
-function isBound(source: string, bound: Surroundings['bound']): boolean {
+function isBound(source: string, bound: UploadContext['bound']): boolean {
   return bound.some((name) => namedSourceOf(name) === source)
 }
 
 /** Where the nodes have the data of a writable path, if it was first deployed from another checkout. */
-export function otherCheckoutsOf(group: PathGroup, around: Surroundings): readonly string[] {
+export function otherCheckoutsOf(group: PathGroup, around: UploadContext): readonly string[] {
   if (!group.isWritten || group.files !== undefined || tailOf(group) === '') return []
   const paths = pathsInUse(group, around)
   return paths.includes(group.path) ? [] : paths
 }
 
 /** The nodes' paths that end like this one, and that its services mount at the same place, or else have left behind. */
-function pathsInUse(group: PathGroup, around: Surroundings): readonly string[] {
+function pathsInUse(group: PathGroup, around: UploadContext): readonly string[] {
   const { uses } = group
   const { running, bound } = around
   const tail = tailOf(group)

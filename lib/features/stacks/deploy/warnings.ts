@@ -13,7 +13,7 @@ import { retiredDataWarnings } from './empty-data.js'
 import type { PreparedDeploy } from './prepare.js'
 
 /** Emits what is known before the first write. */
-export async function remarkOnChange(flow: Workflow, prepared: PreparedDeploy): Promise<void> {
+export async function emitDeployRemarks(flow: Workflow, prepared: PreparedDeploy): Promise<void> {
   for (const remark of prepared.remarks) flow.emit(remark)
   const written = [...prepared.services.create, ...prepared.services.update.map(({ spec }) => spec)]
   for (const text of written.flatMap(storageWarnings)) flow.warn('volume', text)

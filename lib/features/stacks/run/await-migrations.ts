@@ -5,7 +5,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { awaitedVersions, type MigrationStep } from '../../../model/stacks/release-run.js'
 import type { Store } from '../../../protocol/store/store.js'
-import { migrationStanding } from './migration-standing.js'
+import { migrationStepStatus } from './migration-status.js'
 import { goalIn, type StepContext } from './steps.js'
 
 /** Any write of a service ends the pause at once. This catches what only a task or a node shows. */
@@ -19,18 +19,18 @@ export async function awaitMigrations(context: StepContext, store: Store, step: 
   let stuckSinceMs: number | undefined
   for (;;) {
     flow.throwIfAborted()
-    const standing = migrationStanding(store.view(), planner, run, step)
-    if (standing.state === 'passed') return
+    const status = migrationStepStatus(store.view(), planner, run, step)
+    if (status.state === 'passed') return
     await release.rest('partial')
-    if (standing.state === 'failed') {
+    if (status.state === 'failed') {
       await awaitWritten(context)
-      const { reason } = standing
+      const { reason } = status
       throw new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `the release did not update ${subject}: ${reason}`, { task: undefined })
     }
-    stuckSinceMs = standing.state === 'stuck' ? (stuckSinceMs ?? clock.now()) : undefined
-    if (standing.state === 'stuck' && clock.now() >= (stuckSinceMs ?? Infinity) + standing.deadlineMs) {
-      const reason = `no progress for ${standing.deadlineMs / 1000} s: ${standing.reason}`
-      const code = standing.isPausing ? 'ERR_SKEIN_UPDATE_PAUSED' : 'ERR_SKEIN_ROLLED_BACK'
+    stuckSinceMs = status.state === 'stuck' ? (stuckSinceMs ?? clock.now()) : undefined
+    if (status.state === 'stuck' && clock.now() >= (stuckSinceMs ?? Infinity) + status.deadlineMs) {
+      const reason = `no progress for ${status.deadlineMs / 1000} s: ${status.reason}`
+      const code = status.isPausing ? 'ERR_SKEIN_UPDATE_PAUSED' : 'ERR_SKEIN_ROLLED_BACK'
       throw new SkeinError(code, `the release did not update ${subject}: ${reason}`, { task: undefined, reason, lines: [] })
     }
     if (clock.now() >= endMs) {

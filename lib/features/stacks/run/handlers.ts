@@ -105,10 +105,10 @@ export function releaseRunHandlers({
     'releases.read': async ({ stack, release: ref, from }, context) => {
       const all = () => view().releasesOf(stackIn(stack, context))
       const find = () => all().findLast(({ id, number }) => ref === undefined || ref === id || ref === number)
-      if (from !== undefined && !hasNews(find(), from)) {
-        const news = deferred()
-        const unsubscribe = store.onWrite(['release'], () => hasNews(find(), from) && news.resolve())
-        await settlesWithin(news.promise, clock, Math.min(pollMs, context.deadlineMs / 2)).finally(unsubscribe)
+      if (from !== undefined && !hasUpdates(find(), from)) {
+        const changed = deferred()
+        const unsubscribe = store.onWrite(['release'], () => hasUpdates(find(), from) && changed.resolve())
+        await settlesWithin(changed.promise, clock, Math.min(pollMs, context.deadlineMs / 2)).finally(unsubscribe)
       }
       const release = find()
       if (release === undefined) {
@@ -154,7 +154,7 @@ export function releaseRunHandlers({
 }
 
 /** A series of writes is reported at its end, because each response holds all services. */
-function hasNews(release: Release | undefined, from: number): boolean {
+function hasUpdates(release: Release | undefined, from: number): boolean {
   if (release?.run === undefined) return release?.outcome !== 'under-way'
   const step = nextStep(release.run)
   return step === undefined || (release.run.results.length >= from && (step.type === 'prove' || step.type === 'wait'))

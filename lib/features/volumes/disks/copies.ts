@@ -100,11 +100,11 @@ export function foundOps(view: View, inventory: Inventory, copiesMax = Infinity)
     const known = view.dataCopy(id)
     const namespace = inNamespace(namespaceOfData(view, metadata.names[0] ?? ''))?.namespace
     const holder = known && nodeOfCopy(view, known)?.id
-    const isNews =
+    const hasChanged =
       known === undefined
         ? !inventory.before.some((copy) => copy.id === id) && isPlausible(view, metadata)
         : holder === undefined || (holder === inventory.node && namespace !== undefined && known.namespace !== namespace)
-    if (!hasData || !isNews) return []
+    if (!hasData || !hasChanged) return []
     const found: Op = { op: 'spare.found', id, node: inventory.node, ...metadata }
     // Metadata may lag, so a record knows better whether its snapshot is pinned now.
     const pins = isPinned && known === undefined && metadata.undoUntilMs === undefined && levelOf(view.cluster) >= pinsLevel

@@ -92,8 +92,8 @@ function foundOps(
     isFound: true,
   })
   if (binding !== undefined) {
-    const isNews = users.some((task) => binding.automatic?.tasks.includes(taskId(task)) === false)
-    return isNews && volumeOwnerOf(view, binding.name)?.node === node ? [useOp(binding.name, users)] : []
+    const hasChanged = users.some((task) => binding.automatic?.tasks.includes(taskId(task)) === false)
+    return hasChanged && volumeOwnerOf(view, binding.name)?.node === node ? [useOp(binding.name, users)] : []
   }
   const [copy] = retiredOn(view, node).filter(({ sources }) => sources[0] === volume.name)
   if (copy !== undefined) return users.length > 0 && !isGivenUp(view, copy) ? [useOp(copy.names[0] ?? '', users)] : []

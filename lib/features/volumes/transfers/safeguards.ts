@@ -41,8 +41,8 @@ export async function safeguarded(deps: TransferDeps, plan: TransferPlan, presen
     )
   if (levelOf(deps.store.view().cluster) < safeguardsLevel) return plan
   const [mayStage, maySave] = [fits === 'everything' || fits === 'no-undo', fits === 'everything' || fits === 'unstaged']
-  const fate = maySave ? 'the earlier data is put back' : 'the tasks wait for it'
-  const unstaged = `there is not enough disk space to fetch the snapshot before the tasks stop; if ${from.nodeName} is lost meanwhile, ${fate}`
+  const consequence = maySave ? 'the earlier data is put back' : 'the tasks wait for it'
+  const unstaged = `there is not enough disk space to fetch the snapshot before the tasks stop; if ${from.nodeName} is lost meanwhile, ${consequence}`
   const warnings = [...(maySave ? [] : [noUndoWarning(lack)]), ...(mayStage ? [] : [unstaged])]
   const safeguards = { isStaged: mayStage && from.node !== to.node, saved: maySave ? present : [] }
   return { ...plan, safeguards, ...(warnings.length > 0 && { warnings }) }

@@ -10,7 +10,7 @@ import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { EventRow, ProblemRow, Rows } from './protocol.js'
 import { QueueMeter } from './queue-rows.js'
 import { ofOlderCluster } from './reads.js'
-import { eventRow, nodeRow, problemRows, remarkRow, serviceRow, statusRow, taskRows, usageRow } from './rows.js'
+import { eventRow, incompleteListRow, nodeRow, problemRows, serviceRow, statusRow, taskRows, usageRow } from './rows.js'
 import { Tables } from './tables.js'
 
 /** With `queues`, nothing else is requested, because each rejection would enter the audit trail. */
@@ -105,7 +105,7 @@ export class Feed {
       return problemRows(await this.#cluster.problems({ signal: this.#stopping.signal, deadlineMs: 5_000 }))
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
-      return [remarkRow(0, 'The managers run a release that cannot list problems')]
+      return [incompleteListRow(0, 'The managers run a release that cannot list problems')]
     }
   }
 

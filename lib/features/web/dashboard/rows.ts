@@ -218,23 +218,23 @@ export function problemRows({ items, omitted, unchecked = [], limitedTo }: Probl
   )
   if (unchecked.length > 0)
     rows.push({
-      ...remarkRow(rows.length, 'Not everything could be checked'),
+      ...incompleteListRow(rows.length, 'Not everything could be checked'),
       id: 'unchecked',
       tone: 'off',
       detail: unchecked.join('; '),
     })
   if (limitedTo !== undefined)
     rows.push({
-      ...remarkRow(rows.length, 'Not shown with this key'),
+      ...incompleteListRow(rows.length, 'Not shown with this key'),
       id: 'scope',
       tone: 'off',
       detail: describeScope(limitedTo),
     })
-  return omitted === 0 ? rows : [...rows, remarkRow(rows.length, `${omitted} more problems are not listed`)]
+  return omitted === 0 ? rows : [...rows, incompleteListRow(rows.length, `${omitted} more problems are not listed`)]
 }
 
 /** An entry that says why the list of problems is incomplete. */
-export function remarkRow(rank: number, title: string): ProblemRow {
+export function incompleteListRow(rank: number, title: string): ProblemRow {
   return { id: 'remark', rank, tone: 'warn', title, detail: '', remedy: '', about: [] }
 }
 

@@ -134,13 +134,13 @@ async function up(deps: CliDeps, options: UpOptions): Promise<number> {
   // Hide the join token from the process list, which every user of this host can read.
   if (options.join !== undefined) deps.setTitle('skein up')
   const format = options.format === 'json' || options.format === 'jsonl' ? 'json' : 'text'
-  const told = deferred<CliSignal>()
+  const signalled = deferred<CliSignal>()
   const starting = new AbortController()
   const ended = new AbortController()
   let isRunning = false
   const forget = deps.onSignal((signal) => {
     if (signal === 'unwritable') return // output is lost, but the tasks keep running
-    told.resolve(signal)
+    signalled.resolve(signal)
     if (!isRunning) starting.abort()
   })
   try {
@@ -166,7 +166,7 @@ async function up(deps: CliDeps, options: UpOptions): Promise<number> {
     if (peer.role === 'manager') void keepJournal(deps, peer, ended.signal)
     void restoreData?.(peer, ended.signal)
     isRunning = true
-    const first = await Promise.race([told.promise, peer.ended.then((error) => ({ error }))])
+    const first = await Promise.race([signalled.promise, peer.ended.then((error) => ({ error }))])
     if (typeof first === 'object') {
       if (first.error !== undefined) return failed(deps, first.error, format)
     } else {

@@ -136,7 +136,7 @@ export class Fleet implements AsyncDisposable {
   async #order(peer: DemoPeer, links: LinkOrder['links']): Promise<void> {
     const names = peer.ready === undefined ? [] : [peer.ready.id, peer.ready.address]
     const live = this.peers.filter((each) => this.alive(each))
-    await Promise.all(live.map((each) => tell(each, { links, names: each === peer ? [] : names })))
+    await Promise.all(live.map((each) => sendCommand(each, { links, names: each === peer ? [] : names })))
   }
 
   alive(peer: DemoPeer): boolean {
@@ -184,7 +184,7 @@ export class Fleet implements AsyncDisposable {
 }
 
 /** Sends the order and waits until the peer confirms it or exits. */
-async function tell({ name, process: child }: DemoPeer, order: LinkOrder): Promise<void> {
+async function sendCommand({ name, process: child }: DemoPeer, order: LinkOrder): Promise<void> {
   if (child === undefined) throw new Error(`${name} does not run`)
   const reports = on(child, 'message', { close: ['exit'] }) as AsyncIterable<[PeerReport]>
   child.send(order)

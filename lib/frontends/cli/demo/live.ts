@@ -4,9 +4,9 @@ import type { Status } from '../../../protocol/contract/status.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { type DemoPeer, Fleet } from './fleet.js'
 import { rollOutBad, rollOutGood } from './rollouts.js'
+import { deployWeb, foundCluster } from './scenario.js'
 import { type DemoProcess, drawPicture, paint } from './screen.js'
 import type { DemoCluster } from './stage.js'
-import { deployWeb, foundCluster } from './story.js'
 import { describeCounts, Traffic } from './traffic.js'
 
 const refreshMs = 250
@@ -31,7 +31,7 @@ interface Stage {
   draw(): void
 }
 
-/** The demo for people: a table that redraws on a terminal (one line per change elsewhere) and keys that break and mend things. */
+/** The demo for people: a table that redraws on a terminal (one line per change elsewhere) and keys that break and fix things. */
 export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStream, keep: 'keep' | 'remove'): Promise<number> {
   const ending = new AbortController()
   const end = (): void => ending.abort()

@@ -22,10 +22,10 @@ process.on('message', ({ links, names }: LinkOrder) => {
     if (links === 'silent') faults.set(name, 'silent')
     else faults.heal(name)
   }
-  tellParent({ type: 'done' })
+  sendToParent({ type: 'done' })
 })
 
-function tellParent(report: PeerReport): void {
+function sendToParent(report: PeerReport): void {
   // The callback takes the error of a channel that has closed.
   process.send?.(report, () => undefined)
 }
@@ -33,7 +33,7 @@ function tellParent(report: PeerReport): void {
 async function createPeer(options: PeerOptions) {
   const peer = await createPeerOver(network, options)
   peer.on('member', ({ node, state }) =>
-    tellParent({ type: 'sighting', node, state: state === 'gone' || state === 'left' ? 'dead' : state }),
+    sendToParent({ type: 'sighting', node, state: state === 'gone' || state === 'left' ? 'dead' : state }),
   )
   return peer
 }

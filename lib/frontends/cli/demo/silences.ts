@@ -7,7 +7,7 @@ import type { DemoCluster, Stage } from './stage.js'
 /** How long a host is cut off: enough for an election, less than a node may be silent before its tasks move. */
 const silenceMs = 4_000
 /** How long to watch for a late restart after the partition heals. */
-const calmMs = 1_500
+const settleMs = 1_500
 const pollMs = 200
 
 /** Cuts off the leader, then a worker, and heals each partition. All tasks must keep running. */
@@ -101,9 +101,9 @@ class Replicas {
     return undefined
   }
 
-  /** Waits `calmMs`, then describes the tasks restarted, moved or stopped since the snapshot. Undefined if there are none. */
+  /** Waits `settleMs`, then describes the tasks restarted, moved or stopped since the snapshot. Undefined if there are none. */
   async untouched(cluster: DemoCluster, fleet: Fleet): Promise<string | undefined> {
-    const gone = await this.pollUntil(performance.now() + calmMs)
+    const gone = await this.pollUntil(performance.now() + settleMs)
     const tasks = await running(cluster, fleet, this.#urls.size)
     const moved = tasks.filter(({ id }) => !this.#urls.has(id)).map(({ name, nodeName }) => `${name} runs anew on ${nodeName}`)
     const attempts = attemptsOf((await cluster.tasks.list({ service: 'demo_web' })).items)

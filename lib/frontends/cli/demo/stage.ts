@@ -4,17 +4,17 @@ import type { Fleet } from './fleet.js'
 
 export type DemoCluster = Cluster & AsyncDisposable
 
-/** The state that all steps of the story share. */
+/** The state that all steps of the scenario share. */
 export interface Stage {
   readonly fleet: Fleet
   readonly cluster: DemoCluster
-  readonly ms: StoryTimes
+  readonly ms: DemoTimes
   /** Runs, prints and records a check. `claim` returns the reason for a failure, or undefined. @throws {CheckFailed} */
   check(name: string, claim: () => Promise<string | undefined>): Promise<void>
 }
 
 /** Milliseconds from the event named to the state named; undefined while it has not been reached. */
-export interface StoryTimes {
+export interface DemoTimes {
   leader?: number
   allRunning?: number
   newLeaderAfterKill?: number

@@ -29,7 +29,7 @@ interface Printed {
   /** The printed states, by slot. */
   readonly slots: Map<number, Set<string>>
   /** Slots that have reported a problem. */
-  readonly troubled: Set<number>
+  readonly problemSlots: Set<number>
   /** Tasks already listed as slow to stop, or as being on a node that is down. */
   readonly named: Set<string>
   last: Progress
@@ -49,7 +49,7 @@ export class Lines implements View {
   show(name: string, progress: Progress): void {
     const printed = this.#printed.get(name) ?? {
       slots: new Map(),
-      troubled: new Set(),
+      problemSlots: new Set(),
       named: new Set(),
       last: progress,
       cancelNaming: undefined,
@@ -81,16 +81,16 @@ export class Lines implements View {
     for (const { cancelNaming } of this.#printed.values()) cancelNaming?.()
   }
 
-  #showSlot(name: string, each: Progress['slots'][number], { slots, troubled }: Printed): void {
+  #showSlot(name: string, each: Progress['slots'][number], { slots, problemSlots }: Printed): void {
     const { slot, state, node, why } = each
     const printedStates = slots.get(slot) ?? new Set()
     slots.set(slot, printedStates)
     if ((passing.has(state) && !waitsForData(each)) || hasReason(each, 'waiting-for-node')) {
       // An update is replacing the running task, so print the next `running` again.
-      if (!troubled.has(slot)) printedStates.clear()
+      if (!problemSlots.has(slot)) printedStates.clear()
       return
     }
-    if (state !== 'running') troubled.add(slot)
+    if (state !== 'running') problemSlots.add(slot)
     // Do not repeat a reason just because the node differs.
     const key = `${state} ${state === 'running' ? node : why}`
     if (printedStates.has(key)) return

@@ -26,39 +26,39 @@ export const modes = {
 } as const
 
 /** The flags of `service create`. */
-export function addSpecOptions(command: Command, surroundings: FlagContext): Command {
+export function addSpecOptions(command: Command, context: FlagContext): Command {
   command.option('--name <name>', 'service name (default: the image or command with a random suffix)')
-  for (const option of createOptions(surroundings)) command.addOption(option)
+  for (const option of createOptions(context)) command.addOption(option)
   for (const setting of settings) {
     if (setting.kind === 'value') {
-      if (!setting.isUpdateOnly) addValueOption(command, setting, valueOption(setting, surroundings))
-    } else command.addOption(listOption(setting, surroundings))
+      if (!setting.isUpdateOnly) addValueOption(command, setting, valueOption(setting, context))
+    } else command.addOption(listOption(setting, context))
   }
   return command.addOption(envFileOption())
 }
 
 /** The flags of both forms of `service update`. Those that fit one form only are refused in the other by `rejectMixedForms`. */
-export function addChangeOptions(command: Command, surroundings: FlagContext): Command {
+export function addChangeOptions(command: Command, context: FlagContext): Command {
   command.addOption(new Option('--name <service>', 'replace the whole spec').hideHelp())
-  for (const option of createOptions(surroundings)) command.addOption(option.hideHelp())
+  for (const option of createOptions(context)) command.addOption(option.hideHelp())
   for (const setting of settings) {
-    if (setting.kind === 'value') addValueOption(command, setting, valueOption(setting, surroundings, setting.none))
-    else if (setting.opposite !== undefined) command.addOption(listOption(setting, surroundings))
+    if (setting.kind === 'value') addValueOption(command, setting, valueOption(setting, context, setting.none))
+    else if (setting.opposite !== undefined) command.addOption(listOption(setting, context))
     else {
       const { short: _, flag, removedBy = setting.kind === 'map' ? 'key' : 'name', ...rest } = setting
       const remove = optionOf({ ...rest, flag: `${flag}-rm`, placeholder: `<${removedBy}>` }, 'remove an entry; may be repeated')
-      command.addOption(listOption(setting, surroundings).hideHelp())
-      command.addOption(listOption({ ...rest, flag: `${flag}-add` }, surroundings)).addOption(remove.argParser(removal(setting)))
+      command.addOption(listOption(setting, context).hideHelp())
+      command.addOption(listOption({ ...rest, flag: `${flag}-add` }, context)).addOption(remove.argParser(removal(setting)))
     }
   }
   return command.addOption(envFileOption())
 }
 
 /** The flags of `service autoscale`. */
-export function addAutoscaleOptions(command: Command, surroundings: FlagContext): Command {
+export function addAutoscaleOptions(command: Command, context: FlagContext): Command {
   for (const setting of autoscaleSettings) {
     const short = { ...setting, flag: setting.flag.slice(autoscalePrefix.length) }
-    command.addOption(valueOption(short, surroundings, setting.removes === 'autoscale' ? [] : setting.none))
+    command.addOption(valueOption(short, context, setting.removes === 'autoscale' ? [] : setting.none))
   }
   return command
 }
@@ -79,7 +79,7 @@ export function autoscaleChangesFrom(options: OptionValues): readonly Change[] {
 export function changesFrom(
   form: 'create' | 'update',
   options: OptionValues,
-  { fileEnv, ...surroundings }: FlagContext & { readonly fileEnv: Readonly<Record<string, string>> },
+  { fileEnv, ...context }: FlagContext & { readonly fileEnv: Readonly<Record<string, string>> },
 ): readonly Change[] {
   return settings.flatMap((setting): readonly Change[] => {
     if (setting.kind === 'value') {
@@ -88,7 +88,7 @@ export function changesFrom(
       // commander stores `--x` as true and `--no-x` as false.
       if (typeof value === 'boolean') return [{ type: 'set', setting, value: value !== isNegative(setting) || undefined }]
       if (!(value instanceof Nothing)) return [{ type: 'set', setting, value }]
-      return [{ type: 'set', setting, value: form === 'update' ? undefined : parsed(setting, value.text, surroundings) }]
+      return [{ type: 'set', setting, value: form === 'update' ? undefined : parsed(setting, value.text, context) }]
     }
     const { flag, opposite } = setting
     const itemsAt = (name: string) => options[attributeOf(name)] as readonly string[] | undefined
@@ -129,17 +129,17 @@ export function rejectMixedForms(form: 'create' | 'update', options: OptionValue
   }
 }
 
-function valueOption(setting: ValueSetting, surroundings: FlagContext, none: readonly string[] = []): Option {
+function valueOption(setting: ValueSetting, context: FlagContext, none: readonly string[] = []): Option {
   const { placeholder, description, fallback, choices } = setting
   const hint = none.length === 0 ? '' : none[0] === '' ? "; '' unsets it" : `; ${none[0]} unsets it`
   if (placeholder === '') return optionOf(setting, description)
   const option = optionOf(setting, `${description}${fallback === 'none' ? '' : ` (default ${fallback})`}${hint}`)
   if (choices !== undefined) return option.choices(choices)
-  return option.argParser((text: string) => (none.includes(text) ? new Nothing(text) : setting.parse(text, surroundings)))
+  return option.argParser((text: string) => (none.includes(text) ? new Nothing(text) : setting.parse(text, context)))
 }
 
-function listOption(setting: ListSetting, surroundings: FlagContext): Option {
-  return optionOf(setting, `${setting.description}; may be repeated`).argParser(gathering(setting, surroundings))
+function listOption(setting: ListSetting, context: FlagContext): Option {
+  return optionOf(setting, `${setting.description}; may be repeated`).argParser(gathering(setting, context))
 }
 
 function optionOf({ short, flag, placeholder, group }: Setting, description: string): Option {
@@ -160,13 +160,13 @@ function isNegative({ flag }: Setting): boolean {
 }
 
 /** Flags outside the table of settings. They describe a whole service. */
-function createOptions(surroundings: FlagContext): readonly Option[] {
+function createOptions(context: FlagContext): readonly Option[] {
   return [
     new Option(
       '--mode <mode>',
       'service mode: a number of replicas, one task per node (global), or a job that runs to completion',
     ).choices(Object.keys(modes)),
-    new Option('-v, --volume <mount>', 'alias for --mount').argParser(gathering({ parse: mountIn }, surroundings)),
+    new Option('-v, --volume <mount>', 'alias for --mount').argParser(gathering({ parse: mountIn }, context)),
   ]
 }
 
@@ -179,10 +179,10 @@ function envFileOption(): Option {
 
 function gathering(
   { parse, expand = (item) => [item] }: Pick<ListSetting, 'parse' | 'expand'>,
-  surroundings: FlagContext,
+  context: FlagContext,
 ): (text: string, before?: unknown[]) => unknown[] {
   return (text, before = []) => {
-    const item = parse(text, surroundings)
+    const item = parse(text, context)
     return item === undefined ? before : [...before, ...expand(item)]
   }
 }
@@ -196,9 +196,9 @@ function attributeOf(flag: string): string {
   return new Option(`--${flag}`).attributeName()
 }
 
-function parsed({ flag, parse }: ValueSetting, text: string, surroundings: FlagContext): unknown {
+function parsed({ flag, parse }: ValueSetting, text: string, context: FlagContext): unknown {
   try {
-    return parse(text, surroundings)
+    return parse(text, context)
   } catch (error) {
     if (!(error instanceof InvalidArgumentError)) throw error
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${flag}: ${error.message}`, { option: flag, got: text }, { cause: error })

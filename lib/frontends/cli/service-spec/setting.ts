@@ -30,7 +30,7 @@ export interface ValueSetting extends Common {
   /** The default, as text. */
   readonly fallback: string
   /** @throws {InvalidArgumentError} */
-  readonly parse: (text: string, surroundings: FlagContext) => unknown
+  readonly parse: (text: string, context: FlagContext) => unknown
   readonly show: (value: unknown) => string
   /** Paths that are removed before the value is set. */
   readonly clears?: readonly string[]
@@ -55,7 +55,7 @@ export interface ListSetting extends Common {
   /** The flag that removes items in an update. Such a setting has no `--…-add` and `--…-rm`. */
   readonly opposite?: string
   /** Returns undefined if the flag adds no item. @throws {InvalidArgumentError} */
-  readonly parse: (text: string, surroundings: FlagContext) => unknown
+  readonly parse: (text: string, context: FlagContext) => unknown
   /** The name that `--…-rm` matches. `nameOf` takes it from an item, `nameIn` from the flag's value. */
   readonly nameOf: (item: unknown) => string
   readonly nameIn?: (text: string) => string

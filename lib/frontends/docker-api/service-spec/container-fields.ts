@@ -6,7 +6,7 @@ import { driverOf, isContainer } from '../../../model/nodes/driver-abilities.js'
 import type { HealthCheck } from '../../../model/spec/health.js'
 import type { ServiceSpec, TaskTemplate } from '../../../model/spec/service.js'
 import { unknownTemplates } from '../../../model/tasks/task-templates.js'
-import { converted, defined, type Lens, type Objections, toMs, toNanos, unlessEmpty, withValue } from './field.js'
+import { converted, defined, type FieldReporter, type Lens, toMs, toNanos, unlessEmpty, withValue } from './field.js'
 import { noteOf } from './note.js'
 import type { DockerContainer, DockerFile } from './shape.js'
 
@@ -19,10 +19,10 @@ export function displayImage(task: TaskTemplate): string {
 
 export const image: Lens<string> = {
   show: ({ task }) => displayImage(task),
-  apply(spec, sent, objections) {
-    if (sent === undefined) return objections.reject('image reference must be provided')
+  apply(spec, sent, reporter) {
+    if (sent === undefined) return reporter.reject('image reference must be provided')
     if (sent === displayImage(spec.task)) return spec
-    if (readImage(sent) === undefined) objections.reject(`"${sent}" is not a valid repository/tag`)
+    if (readImage(sent) === undefined) reporter.reject(`"${sent}" is not a valid repository/tag`)
     if (hasImage(spec, sent)) return spec
     return withValue(withValue(spec, 'task.localImage', undefined), 'task.image', sent)
   },
@@ -98,19 +98,19 @@ export const healthcheck: Lens<Of<'Healthcheck'>> = {
     const Test = health.disabled ? ['NONE'] : health.command && ['CMD', ...health.command]
     return unlessEmpty(defined({ Test, ...Object.fromEntries(times), Retries: health.retries }))
   },
-  apply(spec, sent = {}, objections) {
+  apply(spec, sent = {}, reporter) {
     const { http, tcp, reportOnly } = spec.task.health ?? {}
-    const probe = sent.Test === undefined ? defined({ http, tcp }) : probeOf(sent.Test, objections)
-    const times = timeKeys.map((key) => [healthTimes[key], toMs(sent[key] ?? 0, objections) || undefined] as const)
+    const probe = sent.Test === undefined ? defined({ http, tcp }) : probeOf(sent.Test, reporter)
+    const times = timeKeys.map((key) => [healthTimes[key], toMs(sent[key] ?? 0, reporter) || undefined] as const)
     return withValue(spec, 'task.health', defined({ ...probe, ...Object.fromEntries(times), retries: sent.Retries, reportOnly }))
   },
 }
 
-function probeOf([kind, ...args]: readonly string[], objections: Objections): HealthCheck {
+function probeOf([kind, ...args]: readonly string[], reporter: FieldReporter): HealthCheck {
   if (kind === 'NONE') return { disabled: true }
   if (kind === 'CMD') return { command: args }
   if (kind === 'CMD-SHELL') return { command: ['/bin/sh', '-c', ...args] }
-  return objections.reject('Test must begin with NONE, CMD or CMD-SHELL')
+  return reporter.reject('Test must begin with NONE, CMD or CMD-SHELL')
 }
 
 const labelKeys = ['User', 'Role', 'Type', 'Level'] as const
@@ -137,16 +137,15 @@ export const privileges: Lens<Of<'Privileges'>> = {
       }),
     )
   },
-  apply(spec, { CredentialSpec, SELinuxContext: label = {}, Seccomp = {}, AppArmor, NoNewPrivileges } = {}, objections) {
-    if (unlessEmpty(CredentialSpec) !== undefined) objections.reject('skein has no credential specs; leave CredentialSpec out')
+  apply(spec, { CredentialSpec, SELinuxContext: label = {}, Seccomp = {}, AppArmor, NoNewPrivileges } = {}, reporter) {
+    if (unlessEmpty(CredentialSpec) !== undefined) reporter.reject('skein has no credential specs; leave CredentialSpec out')
     const labels = label.Disable
       ? ['disable']
       : labelKeys.flatMap((key) => (label[key] ? `${key.toLowerCase()}:${label[key]}` : []))
     const profile = Buffer.from(Seccomp.Profile ?? '', 'base64')
       .toString()
       .trim()
-    if (Seccomp.Mode === 'custom' && !profile.startsWith('{'))
-      objections.reject('Seccomp.Profile must be a JSON object in base64')
+    if (Seccomp.Mode === 'custom' && !profile.startsWith('{')) reporter.reject('Seccomp.Profile must be a JSON object in base64')
     return withValue(spec, 'task.container.securityOptions', [
       ...(spec.task.container?.securityOptions ?? []).filter((option) => !expressible.test(option)),
       ...labels.map((each) => `label=${each}`),
@@ -166,7 +165,7 @@ function fileOf(name: string, { target = name, uid = 0, gid = 0, mode = defaultF
 }
 
 /** Defaults are left out, because a process may not set the owner or the mode. */
-function useOf(name: string, { Name, UID, GID, Mode = defaultFileMode }: DockerFile, { reject }: Objections): Use {
+function useOf(name: string, { Name, UID, GID, Mode = defaultFileMode }: DockerFile, { reject }: FieldReporter): Use {
   const [uid, gid] = [UID, GID].map((id = '') =>
     /^\d*$/.test(id) ? Number(id) : reject(`the owner of ${name} must be a number`),
   )
@@ -181,10 +180,10 @@ function useOf(name: string, { Name, UID, GID, Mode = defaultFileMode }: DockerF
 
 export const secrets = converted('task.secrets', {
   isSet: true,
-  read: (sent: Of<'Secrets'>, objections) =>
-    sent.map(({ SecretName: secret = objections.reject('malformed secret reference'), File = {} }) => ({
+  read: (sent: Of<'Secrets'>, reporter) =>
+    sent.map(({ SecretName: secret = reporter.reject('malformed secret reference'), File = {} }) => ({
       secret,
-      ...useOf(secret, File, objections),
+      ...useOf(secret, File, reporter),
     })),
   write: (uses) =>
     uses
@@ -195,10 +194,10 @@ export const secrets = converted('task.secrets', {
 export const configs = converted('task.configs', {
   isSet: true,
   meaningOf: (use) => JSON.stringify(use).replace('"Name":"/', '"Name":"'),
-  read: (sent: Of<'Configs'>, objections) =>
-    sent.map(({ ConfigName: config = objections.reject('malformed config reference'), File = {}, Runtime }) => {
-      if (Runtime !== undefined) objections.reject(`skein gives ${config} to a task only as a file; set File instead of Runtime`)
-      return { config, ...useOf(config, File, objections) }
+  read: (sent: Of<'Configs'>, reporter) =>
+    sent.map(({ ConfigName: config = reporter.reject('malformed config reference'), File = {}, Runtime }) => {
+      if (Runtime !== undefined) reporter.reject(`skein gives ${config} to a task only as a file; set File instead of Runtime`)
+      return { config, ...useOf(config, File, reporter) }
     }),
   write: (uses) =>
     uses
@@ -209,9 +208,9 @@ export const configs = converted('task.configs', {
 /** A process has no entrypoint. Its whole command is in `Args`. */
 export const command: Lens<readonly string[]> = {
   show: ({ task }) => unlessEmpty(task.container?.entrypoint),
-  apply(spec, sent, objections) {
+  apply(spec, sent, reporter) {
     if (sent !== undefined && !isContainer(spec.task))
-      objections.reject('this service runs no container; put its command into Args')
+      reporter.reject('this service runs no container; put its command into Args')
     return withValue(spec, 'task.container.entrypoint', sent)
   },
 }

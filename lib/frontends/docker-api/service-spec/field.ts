@@ -5,7 +5,7 @@ import { invalid } from '../../../model/validate.js'
 import type { DockerSpec } from './shape.js'
 
 /** What a row does with a value that skein cannot honour. Both name the row's field. */
-export interface Objections {
+export interface FieldReporter {
   warn(message: string): void
   /** For a value that guards something. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
   reject(message: string): never
@@ -23,7 +23,7 @@ export interface Lens<Value> extends Comparison {
   /** The field as Docker's clients see it, based on skein's spec alone. */
   show(spec: ServiceSpec): Value | undefined
   /** Sets what the field stands for, or Swarm's default. Settings that Docker cannot express stay in the spec. */
-  apply(spec: ServiceSpec, sent: Value | undefined, objections: Objections): ServiceSpec
+  apply(spec: ServiceSpec, sent: Value | undefined, reporter: FieldReporter): ServiceSpec
 }
 
 export interface Field extends Lens<unknown> {
@@ -44,7 +44,7 @@ export function field<Path extends string>(path: Path, lens: Lens<At<DockerSpec,
 
 /** Converts one value. Undefined leaves the field out. */
 export interface Codec<Theirs, Ours> extends Comparison {
-  read(sent: Theirs, objections: Objections): Ours | undefined
+  read(sent: Theirs, reporter: FieldReporter): Ours | undefined
   write(value: Ours): Theirs | undefined
 }
 
@@ -58,7 +58,7 @@ export function converted<Path extends string, Theirs>(
       const value = valueAt(spec, path) as At<ServiceSpec, Path> | undefined
       return value === undefined || isEmpty(value) ? undefined : write(value)
     },
-    apply: (spec, sent, objections) => withValue(spec, path, sent === undefined ? sent : read(sent, objections)),
+    apply: (spec, sent, reporter) => withValue(spec, path, sent === undefined ? sent : read(sent, reporter)),
     ...comparison,
   }
 }
@@ -74,17 +74,17 @@ export function asSet<Value>(lens: Lens<Value>): Lens<Value> {
 }
 
 /** A field that skein has no setting for. Only the note keeps it. */
-export function unsupported<Value>(object: (sent: Value, objections: Objections) => void): Lens<Value> {
+export function unsupported<Value>(object: (sent: Value, reporter: FieldReporter) => void): Lens<Value> {
   return {
     show: () => undefined,
-    apply(spec, sent, objections) {
-      if (sent !== undefined) object(sent, objections)
+    apply(spec, sent, reporter) {
+      if (sent !== undefined) object(sent, reporter)
       return spec
     },
   }
 }
 
-export function objectionsTo(path: string, warnings: string[] = []): Objections {
+export function fieldReporter(path: string, warnings: string[] = []): FieldReporter {
   return {
     warn: (message) => void warnings.push(`${path}: ${message}`),
     reject(message) {
@@ -121,9 +121,9 @@ export function unlessEmpty<T extends object>(value: T | undefined): T | undefin
 const nanosPerMs = 1e6
 
 /** Rounds up, because skein takes some zeros for "no limit". */
-export function toMs(nanos: number, objections: Objections, mostMs = dayMs): number {
-  if (nanos < 0) objections.reject('a duration cannot be negative')
-  if (nanos > mostMs * nanosPerMs) objections.warn(`shortened to ${mostMs / 3_600_000} hours, the most that skein allows`)
+export function toMs(nanos: number, reporter: FieldReporter, mostMs = dayMs): number {
+  if (nanos < 0) reporter.reject('a duration cannot be negative')
+  if (nanos > mostMs * nanosPerMs) reporter.warn(`shortened to ${mostMs / 3_600_000} hours, the most that skein allows`)
   return Math.min(mostMs, Math.ceil(nanos / nanosPerMs))
 }
 

@@ -1,7 +1,7 @@
 /** Translates mounts. Pure. */
 import { posix } from 'node:path'
 import { type Mount, tmpfsOptionForm } from '../../../model/data/mount.js'
-import { defined, type Lens, type Objections, unlessEmpty, withValue } from './field.js'
+import { defined, type FieldReporter, type Lens, unlessEmpty, withValue } from './field.js'
 import { hasSameTarget } from './preserve-mounts.js'
 import type { DockerMount } from './shape.js'
 
@@ -9,9 +9,9 @@ import type { DockerMount } from './shape.js'
 export const mounts: Lens<readonly DockerMount[]> = {
   isSet: true,
   show: ({ task }) => unlessEmpty(task.mounts?.flatMap((mount) => showMount(mount) ?? [])),
-  apply(spec, sent = [], objections) {
+  apply(spec, sent = [], reporter) {
     const { mounts: old = [] } = spec.task
-    const next = sent.map((mount) => withOwnSettings(readMount(mount, objections), old))
+    const next = sent.map((mount) => withOwnSettings(readMount(mount, reporter), old))
     const files = old.filter((each) => each.type === 'files' && !next.some((mount) => hasSameTarget(mount, each)))
     return withValue(spec, 'task.mounts', [...next, ...files])
   },
@@ -51,7 +51,7 @@ function showMount(mount: Mount): DockerMount | undefined {
   }
 }
 
-function readMount(mount: DockerMount, { warn, reject }: Objections): Mount {
+function readMount(mount: DockerMount, { warn, reject }: FieldReporter): Mount {
   const { Type: type, Source: source, Target: target = '', ReadOnly: readOnly } = mount
   switch (type) {
     case 'bind': {

@@ -9,7 +9,7 @@ import { dayMs } from '../../../model/spec/spec-values.js'
 import { defaultMonitorMs } from '../../../model/tasks/rollout.js'
 import { hasRollouts, type UpdateOrder, type UpdatePolicy } from '../../../model/tasks/rollout-policy.js'
 import { updateOrderOf } from '../../../model/tasks/update-order.js'
-import { type At, converted, defined, type Lens, type Objections, toMs, toNanos, withValue } from './field.js'
+import { type At, converted, defined, type FieldReporter, type Lens, toMs, toNanos, withValue } from './field.js'
 import type { DockerPace, DockerSpec, DockerTemplate } from './shape.js'
 
 /** With `autoscale`, the caller puts the present count into `mode`. */
@@ -54,14 +54,14 @@ export const restartPolicy: Lens<At<DockerTemplate, 'RestartPolicy'>> = {
     const MaxAttempts = mode?.job ? jobRestart(restart).attemptsMax : attemptsMax
     return defined({ Condition: when, Delay: toNanos(delayMs), MaxAttempts, Window: toNanos(windowMs) || undefined })
   },
-  apply(spec, { Condition: when = 'any', Delay, MaxAttempts = 0, Window = 0 } = {}, objections) {
-    const delayMs = Delay === undefined ? restartDefaults.delayMs : toMs(Delay, objections, 365 * dayMs)
-    const windowMs = toMs(Window, objections, 365 * dayMs)
-    if (MaxAttempts > attemptsMost) objections.warn(`MaxAttempts is lowered to ${attemptsMost}, the most that skein counts`)
+  apply(spec, { Condition: when = 'any', Delay, MaxAttempts = 0, Window = 0 } = {}, reporter) {
+    const delayMs = Delay === undefined ? restartDefaults.delayMs : toMs(Delay, reporter, 365 * dayMs)
+    const windowMs = toMs(Window, reporter, 365 * dayMs)
+    if (MaxAttempts > attemptsMost) reporter.warn(`MaxAttempts is lowered to ${attemptsMost}, the most that skein counts`)
     const attempts = Math.min(MaxAttempts, attemptsMost)
     // skein refuses a limit that can never be reached. Swarm accepts such a limit, and restarts for ever.
     const isOutOfReach = windowMs > 0 && windowMs <= attempts * delayMs
-    if (isOutOfReach) objections.warn(`${attempts} restarts and their delays never fit into Window, so restarts are not limited`)
+    if (isOutOfReach) reporter.warn(`${attempts} restarts and their delays never fit into Window, so restarts are not limited`)
     const attemptsMax = isOutOfReach ? 0 : attempts
     const policy = defined({
       when: when === 'any' ? undefined : when,
@@ -99,9 +99,9 @@ export function pace(key: 'update' | 'rollback'): Lens<DockerPace> {
         Order: policy.order ?? orderOf(spec),
       })
     },
-    apply(spec, sent, objections) {
+    apply(spec, sent, reporter) {
       if (!hasRollouts(spec)) {
-        if (sent !== undefined) objections.warn('ignored, because a job has no rollouts')
+        if (sent !== undefined) reporter.warn('ignored, because a job has no rollouts')
         return spec
       }
       const {
@@ -113,13 +113,13 @@ export function pace(key: 'update' | 'rollback'): Lens<DockerPace> {
         Order,
       }: DockerPace = sent ?? defaultPace
       const isCircular = key === 'rollback' && FailureAction === 'rollback'
-      if (isCircular) objections.warn('a rollback never rolls back; it pauses')
+      if (isCircular) reporter.warn('a rollback never rolls back; it pauses')
       const policy = defined({
         ...spec[key],
         parallelism: Parallelism,
-        delayMs: toMs(Delay, objections) || undefined,
+        delayMs: toMs(Delay, reporter) || undefined,
         onFailure: isCircular ? 'pause' : FailureAction,
-        monitorMs: Monitor === 1 ? 0 : toMs(Monitor, objections),
+        monitorMs: Monitor === 1 ? 0 : toMs(Monitor, reporter),
         maxFailureRatio: MaxFailureRatio || undefined,
         order: Order,
       })
@@ -139,7 +139,7 @@ function orderOf(spec: ServiceSpec): UpdateOrder {
 }
 
 /** Nodes do not report the labels of their engines, so a node label of the same name takes their place. */
-function onNode(text: string, { warn }: Objections): string {
+function onNode(text: string, { warn }: FieldReporter): string {
   const replaced = text.replace(/^\s*engine\.labels\./i, 'node.labels.')
   if (replaced !== text) warn(`${text} is read as ${replaced}; give the nodes that label`)
   return replaced
@@ -147,10 +147,10 @@ function onNode(text: string, { warn }: Objections): string {
 
 export const constraints = converted('placement.constraints', {
   isSet: true,
-  read(sent: readonly string[], objections) {
-    const texts = sent.map((text) => onNode(text, objections))
+  read(sent: readonly string[], reporter) {
+    const texts = sent.map((text) => onNode(text, reporter))
     for (const [index, constraint] of readConstraints(texts).entries())
-      if (typeof constraint === 'string') objections.reject(`${sent[index]}: ${constraint}`)
+      if (typeof constraint === 'string') reporter.reject(`${sent[index]}: ${constraint}`)
     return texts
   },
   write: (texts) => texts,
@@ -159,11 +159,11 @@ export const constraints = converted('placement.constraints', {
 })
 
 export const preferences = converted('placement.spread', {
-  read: (sent: At<DockerTemplate, 'Placement.Preferences'>, objections) =>
+  read: (sent: At<DockerTemplate, 'Placement.Preferences'>, reporter) =>
     sent.flatMap(({ Spread: { SpreadDescriptor = '' } = {} }) => {
-      const key = onNode(SpreadDescriptor, objections)
+      const key = onNode(SpreadDescriptor, reporter)
       if (readSpread([key]).length > 0) return key
-      objections.warn(`"${key}" is ignored, because it is not a node attribute`)
+      reporter.warn(`"${key}" is ignored, because it is not a node attribute`)
       return []
     }),
   write: (keys) => keys.map((SpreadDescriptor) => ({ Spread: { SpreadDescriptor } })),

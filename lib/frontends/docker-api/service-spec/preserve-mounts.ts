@@ -7,13 +7,13 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Mount } from '../../../model/data/mount.js'
 import { describeMountSource } from '../../../model/data/storage-locations.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import { type Objections, withValue } from './field.js'
+import { type FieldReporter, withValue } from './field.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the update may hide data by accident */
 export function withMountsPreserved(
   was: ServiceSpec,
   spec: ServiceSpec,
-  { isEcho, warn, reject }: Objections & { readonly isEcho: boolean },
+  { isEcho, warn, reject }: FieldReporter & { readonly isEcho: boolean },
 ): ServiceSpec {
   const [old = [], sent = []] = [was.task.mounts, spec.task.mounts]
   const hides = (before: Mount, mount: Mount): never =>

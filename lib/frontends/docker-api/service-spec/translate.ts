@@ -7,7 +7,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { specFields } from '../../../model/spec/spec-fields.js'
 import { isCommon } from '../../../model/spec/spec-promises.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
-import { type Field, objectionsTo, toNanos, valueAt, withValue } from './field.js'
+import { type Field, fieldReporter, toNanos, valueAt, withValue } from './field.js'
 import { fields } from './fields.js'
 import { noteOf, noteText } from './note.js'
 import { defaultPace } from './policy-fields.js'
@@ -59,12 +59,12 @@ export function toSkein(
   if (isRouted && sent.EndpointSpec?.Mode === 'dnsrr') spec = { ...spec, endpointMode: 'dnsrr' }
   for (const field of fields) {
     const value = valueAt(sent, field.path)
-    const next = field.apply(spec, value, objectionsTo(field.path, warnings))
+    const next = field.apply(spec, value, fieldReporter(field.path, warnings))
     // An earlier row may have changed this row's default, as the monitor of updates does for rollbacks.
     if (was === undefined || !means(field, isEcho ? was : spec, value)) spec = next
   }
   if (was !== undefined)
-    spec = withMountsPreserved(was, spec, { ...objectionsTo('TaskTemplate.ContainerSpec.Mounts', warnings), isEcho })
+    spec = withMountsPreserved(was, spec, { ...fieldReporter('TaskTemplate.ContainerSpec.Mounts', warnings), isEcho })
   if (was !== undefined && !isEcho) spec = withIsolationPreserved(was, spec, warnings)
   warnings.push(...sharedVolumeWarnings(spec))
   const { echoes } = noteOf(spec)
@@ -84,7 +84,7 @@ function withCount({ spec, desired }: Stored): ServiceSpec {
 
 /** True if the spec already is what this value of the field asks for. */
 function means({ path, show, apply, isSet, meaningOf = (item) => item }: Field, spec: ServiceSpec, value: unknown): boolean {
-  const [now, then] = [show(spec), show(apply(spec, value, objectionsTo(path)))]
+  const [now, then] = [show(spec), show(apply(spec, value, fieldReporter(path)))]
   return isDeepStrictEqual(now, then) || (isSet === true && isDeepStrictEqual(sorted(now, meaningOf), sorted(then, meaningOf)))
 }
 

@@ -39,7 +39,7 @@ export const persistenceScenarios: readonly Scenario[] = [
         d.submit(voters[0])
         d.elect(a, [b, ...d.all.slice(3)])
         if (d.round >= 8) {
-          // The new entry may be a no-op, whose loss a later entry would mend.
+          // The new entry may be a no-op, whose loss a later entry would fix.
           for (const request of d.requests(a, voters)) d.exchange(request, 'reply')
           d.heartbeat(a, voters)
         }

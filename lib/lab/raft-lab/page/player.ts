@@ -78,11 +78,11 @@ export class Player {
   }
 
   get isFinished(): boolean {
-    return this.#isTold && this.epilogue === this.quiz.length
+    return this.#isLessonOver && this.epilogue === this.quiz.length
   }
 
   /** Whether the lesson's run has nothing more to show. */
-  get #isTold(): boolean {
+  get #isLessonOver(): boolean {
     return this.epilogue > 0 || this.timeline.cluster.nowMs >= (this.telling?.endMs ?? Infinity)
   }
 
@@ -157,7 +157,7 @@ export class Player {
     if (this.isFinished) return
     this.notice = ''
     if (!this.isPlaying) this.previousMomentMs = nowMs
-    if (this.#isTold) this.#showEpilogue(this.epilogue + 1)
+    if (this.#isLessonOver) this.#showEpilogue(this.epilogue + 1)
     else if (!this.isPlaying && !reducedMotion.matches) this.toggle()
     else {
       this.#playTo(nowMs + skipMaxMs)
@@ -212,7 +212,7 @@ export class Player {
     this.timeline.fork()
     this.epilogue = 0
     history.pushState(null, '', formatLink(this.timeline.link))
-    this.#tell("Forked: later actions are discarded. The browser's Back button returns to the original run.")
+    this.#showNotice("Forked: later actions are discarded. The browser's Back button returns to the original run.")
   }
 
   allows(verb: ScriptVerb): boolean {
@@ -221,7 +221,7 @@ export class Player {
 
   perform(verb: ScriptVerb, ...args: number[]): void {
     if (!this.allows(verb)) {
-      this.#tell(`The challenge does not allow the action "${verb}".`)
+      this.#showNotice(`The challenge does not allow the action "${verb}".`)
       return
     }
     this.notice = ''
@@ -238,7 +238,7 @@ export class Player {
 
   crashLeader(): void {
     const { leader } = this.timeline.cluster
-    if (leader === undefined) this.#tell('There is no leader to crash.')
+    if (leader === undefined) this.#showNotice('There is no leader to crash.')
     else this.perform('crash', leader.id)
   }
 
@@ -257,10 +257,10 @@ export class Player {
     this.save()
     try {
       await navigator.clipboard.writeText(location.href)
-      this.#tell('The link to this moment is copied.')
+      this.#showNotice('The link to this moment is copied.')
     } catch {
       // Browsers deny the clipboard to pages that come from another machine over plain HTTP.
-      this.#tell('Copy the link to this moment from the address bar.')
+      this.#showNotice('Copy the link to this moment from the address bar.')
     }
   }
 
@@ -314,7 +314,7 @@ export class Player {
   #pause(): void {
     this.#stop()
     const { cluster, link } = this.timeline
-    if (link.isPresenting && this.#isTold && !this.isFinished && this.moment?.atMs !== cluster.nowMs) this.#showEpilogue(1)
+    if (link.isPresenting && this.#isLessonOver && !this.isFinished && this.moment?.atMs !== cluster.nowMs) this.#showEpilogue(1)
   }
 
   /** The question and the answer stand over the moment that they speak of. The slide before them is the end of the run. */
@@ -331,7 +331,7 @@ export class Player {
     this.epilogue = 0
   }
 
-  #tell(notice: string): void {
+  #showNotice(notice: string): void {
     this.notice = notice
     this.#show()
   }

@@ -2,7 +2,7 @@ import type { RaftId, RawNode } from '../../core/index.js'
 
 export interface StuckDiskDeps {
   /** How long one write may take before the leader transfers leadership. */
-  readonly patienceMs: number
+  readonly writeTimeoutMs: number
   /** Start time of the write in flight; undefined when idle. */
   writingSinceMs(): number | undefined
   /** The other voters that are reachable. */
@@ -11,7 +11,7 @@ export interface StuckDiskDeps {
 }
 
 /**
- * Transfers leadership to the most up-to-date voter when the leader's disk hangs, and retries every `patienceMs`. Such a leader
+ * Transfers leadership to the most up-to-date voter when the leader's disk hangs, and retries every `writeTimeoutMs`. Such a leader
  * cannot apply entries or answer clients. Its followers would never replace it, because heartbeats need no disk and they can
  * commit without the leader.
  */
@@ -24,9 +24,9 @@ export class StuckDisk {
   }
 
   check(nowMs: number): void {
-    const { patienceMs, writingSinceMs, heirs, node } = this.#deps
+    const { writeTimeoutMs, writingSinceMs, heirs, node } = this.#deps
     const sinceMs = writingSinceMs()
-    if (sinceMs === undefined || nowMs - Math.max(sinceMs, this.#yieldedMs) < patienceMs) return
+    if (sinceMs === undefined || nowMs - Math.max(sinceMs, this.#yieldedMs) < writeTimeoutMs) return
     const { raftState, progress } = node.status()
     if (raftState !== 'StateLeader') return
     this.#yieldedMs = nowMs

@@ -51,7 +51,7 @@ export class IdlePace {
   }
 
   /** Returns the ticks that this follower has slept through since the leader's previous message. */
-  heardLeader(): number {
+  onLeaderMessage(): number {
     if (!this.#isIdle) return 0
     // The fraction keeps the followers' ticks apart, so that they do not split the vote.
     return this.#parts.ticker.rest(this.#gapTicks + 1 + this.#random())

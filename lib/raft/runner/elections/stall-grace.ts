@@ -32,7 +32,7 @@ export class StallGrace {
   }
 
   /** @param sleptTicks Ticks that have passed without a call of `excuses`. */
-  heardLeader(sleptTicks: number): void {
+  onLeaderMessage(sleptTicks: number): void {
     // Half a timeout is longer than the gap between the heartbeats of an idle leader.
     const hasStalled = this.#silentTicks >= Math.max(3, this.#electionTicks / 2)
     if (hasStalled) this.#rememberedTicks = rememberedTimeouts * this.#electionTicks

@@ -65,9 +65,9 @@ export class Reads {
     return this.#open()
   }
 
-  /** Counts a tick. Returns the context for a retry once the round has gone unanswered for `patienceTicks`. */
-  tick(patienceTicks: number): Uint8Array | undefined {
-    if (!this.#roundOpen || ++this.#ticksOpen < patienceTicks) return undefined
+  /** Counts a tick. Returns the context for a retry once the round has gone unanswered for `timeoutTicks`. */
+  tick(timeoutTicks: number): Uint8Array | undefined {
+    if (!this.#roundOpen || ++this.#ticksOpen < timeoutTicks) return undefined
     return this.retry()
   }
 

@@ -103,7 +103,7 @@ export class IncomingSnapshots {
     if (message.term < position().term) {
       return { type: 'refused', code: 'ERR_SKEIN_ABORTED', message: `its sender led in term ${message.term}; that is over` }
     }
-    if (index <= position().commit || disk.hasSnapshot(digest)) return this.#tell(message)
+    if (index <= position().commit || disk.hasSnapshot(digest)) return this.#reportStored(message)
     this.#partial = await disk.receiveSnapshot(digest)
     this.#offered = { from, message }
     const next = this.#pieces.begin(digest, this.#partial.sizeBytes)
@@ -125,10 +125,10 @@ export class IncomingSnapshots {
     await this.#parts.disk.snapshotReceived(partial)
     this.#forget()
     this.#rejectIfStopped()
-    return this.#tell(offered.message)
+    return this.#reportStored(offered.message)
   }
 
-  #tell(message: SnapshotMessage): PieceResponse {
+  #reportStored(message: SnapshotMessage): PieceResponse {
     this.#parts.stored(message)
     return { type: 'done' }
   }

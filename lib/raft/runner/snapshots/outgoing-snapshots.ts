@@ -221,8 +221,8 @@ export class OutgoingSnapshots {
     const failures = this.#failures.get(to) ?? 0
     this.#failures.set(to, failures + 1)
     const delayMs = backoffMs(failures, pauses, this.#parts.random)
-    const tell = (): void => this.#ended(to, sending, messageOf(error))
-    this.#pause(delayMs, sending.abort.signal).then(tell, tell)
+    const notify = (): void => this.#ended(to, sending, messageOf(error))
+    this.#pause(delayMs, sending.abort.signal).then(notify, notify)
   }
 
   #ended(to: RaftId, sending: Sending, error: string | undefined): void {

@@ -14,7 +14,7 @@ interface TaskWritesOptions {
   readonly onFault: (error: unknown) => void
 }
 
-const patienceMs = 2_000
+const waitMaxMs = 2_000
 
 export class TaskWrites {
   readonly #options: TaskWritesOptions
@@ -49,7 +49,7 @@ export class TaskWrites {
     // A failed write is fatal: after a restart this node would not know which tasks it runs.
     const settled = written.catch(onFault)
     if (this.#overdueWrites > 0) return
-    if (await settlesWithin(settled, clock, patienceMs)) return await written
+    if (await settlesWithin(settled, clock, waitMaxMs)) return await written
     this.#overdueWrites++
     void settled.then(() => this.#overdueWrites--)
   }

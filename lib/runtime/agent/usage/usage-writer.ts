@@ -10,7 +10,7 @@ export interface UsageTables {
 
 /** A metric that moves by less than this share is not sent at once. It is half of the autoscaler's tolerance. */
 const moveMin = 0.05
-/** Smaller metrics are compared as if they had this size, so that one clock tick of an idle process is no news. */
+/** Smaller metrics are compared as if they had this size, so that one clock tick of an idle process is no change. */
 const floors = { cpus: 0.15, memoryBytes: 32 * 1024 * 1024, latencyMs: 5, open: 10 }
 /** About 15 KB. A node with more changes sends the largest first, and the others in the next seconds. */
 export const rowsAtOnceMax = 100

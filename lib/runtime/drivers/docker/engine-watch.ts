@@ -115,7 +115,7 @@ export class EngineWatch {
       return { trouble: messageOf(error) }
     }
     const { DockerRootDir, layersDir } = this.#info
-    const trouble = (await diskTrouble(DockerRootDir)) ?? (layersDir && (await diskTrouble(layersDir)))
+    const trouble = (await diskProblem(DockerRootDir)) ?? (layersDir && (await diskProblem(layersDir)))
     return { runtime, ...(trouble !== undefined && { trouble }) }
   }
 
@@ -125,7 +125,7 @@ export class EngineWatch {
   }
 }
 
-async function diskTrouble(dir: string): Promise<string | undefined> {
+async function diskProblem(dir: string): Promise<string | undefined> {
   // The directory is not visible if the engine runs in a virtual machine, or the peer in a container.
   const disk = await statfs(dir).catch(() => undefined)
   if (disk === undefined) return undefined

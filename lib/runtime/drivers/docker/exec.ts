@@ -19,7 +19,7 @@ const killWaitMs = 10_000
 /** Most probes end before the first poll of their start. A probe that times out before that poll has no result. */
 const startPollMs = 100
 /** The engine writes its own failure to start a command to that command's output, and gives it the exit code 126. */
-const containerdTrouble = /^(?!OCI runtime).*(?:containerd|ttrpc|transport|connection error|: unavailable).*/
+const containerdError = /^(?!OCI runtime).*(?:containerd|ttrpc|transport|connection error|: unavailable).*/
 
 /**
  * The engine closes a terminal's streams at Ctrl-P Ctrl-Q, while the command runs on. That cannot be turned off, so the sequence
@@ -89,8 +89,8 @@ async function attendProbe(engine: Engine, Id: string, options: ExecOptions): Pr
         return options.onOutput?.(stream, data)
       },
     })
-    const trouble = code === 126 ? containerdTrouble.exec(firstOutput ?? '')?.[0] : undefined
-    options.onDelay?.(trouble === undefined || (await hasProcess()) ? undefined : trouble)
+    const engineError = code === 126 ? containerdError.exec(firstOutput ?? '')?.[0] : undefined
+    options.onDelay?.(engineError === undefined || (await hasProcess()) ? undefined : engineError)
     return code
   } finally {
     over.abort()

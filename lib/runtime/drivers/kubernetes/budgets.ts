@@ -19,7 +19,7 @@ const resource = 'poddisruptionbudgets'
 export class Budgets {
   readonly #api: Api
   readonly #peer: Promise<Owner>
-  readonly #troubled: (reason: string | undefined) => void
+  readonly #onTrouble: (reason: string | undefined) => void
   #desired: ReadonlyMap<string, number> = new Map()
   #written = this.#desired
   /** The labels that are still to be written, by pod. They wait here until their service has a budget. */
@@ -29,10 +29,10 @@ export class Budgets {
   #isPeerNeeded = false
   #isWorking = false
 
-  constructor(api: Api, peer: Promise<Owner>, troubled: (reason: string | undefined) => void) {
+  constructor(api: Api, peer: Promise<Owner>, onTrouble: (reason: string | undefined) => void) {
     this.#api = api
     this.#peer = peer
-    this.#troubled = troubled
+    this.#onTrouble = onTrouble
   }
 
   set(minRunning: ReadonlyMap<string, number>): void {
@@ -68,12 +68,12 @@ export class Budgets {
         if (this.#written !== this.#desired) await this.#writeBudgets(this.#desired)
         for (const [pod, serving] of this.#dueLabels()) await this.#writeLabel(pod, serving)
       } catch (error) {
-        if (!isPassing(error)) this.#troubled(troubleOf(error))
+        if (!isPassing(error)) this.#onTrouble(troubleOf(error))
         if (!(await this.#api.pause(retryMs(failures++, error)))) return
       }
     }
     this.#isWorking = false
-    this.#troubled(undefined)
+    this.#onTrouble(undefined)
   }
 
   #dueLabels(): readonly (readonly [string, Serving])[] {

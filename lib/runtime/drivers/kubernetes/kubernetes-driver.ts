@@ -94,7 +94,7 @@ class Pods {
     this.#api = new Api(settings)
     this.#meter = new PodMeter(this.#api, this.#owner.promise)
     const peer = this.#owner.promise.then((uid) => ({ name: settings.pod, uid }))
-    this.budgets = new Budgets(this.#api, peer, (reason) => this.#troubled('budgets', reason))
+    this.budgets = new Budgets(this.#api, peer, (reason) => this.#onTrouble('budgets', reason))
     const endedBytesMax = host.dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
     this.#logStore = new LogStore({ dir: host.dir, bytesMax: settings.logBytesMax, filesMax: 2, endedBytesMax })
   }
@@ -168,7 +168,7 @@ class Pods {
   #watch(): void {
     this.#watching ??= watchPods(this.#api, this.#settings.pod, {
       foundOwner: this.#owner.resolve,
-      troubled: (reason) => this.#troubled('watch', reason),
+      onTrouble: (reason) => this.#onTrouble('watch', reason),
       changed: (pod, isGone) => this.#changed(pod, isGone),
       listing: () => {
         const missing = new Map([...this.#units].filter(([, unit]) => unit.isCreated))
@@ -257,20 +257,20 @@ class Pods {
     for (let attempt = 0; ; attempt++) {
       try {
         await this.#api.call('DELETE', `pods/${name}`, { body: { gracePeriodSeconds } })
-        this.#troubled('delete', undefined)
+        this.#onTrouble('delete', undefined)
         return true
       } catch (error) {
         if (statusOf(error) === 404) {
-          this.#troubled('delete', undefined)
+          this.#onTrouble('delete', undefined)
           return false
         }
-        if (!isPassing(error)) this.#troubled('delete', messageOf(error))
+        if (!isPassing(error)) this.#onTrouble('delete', messageOf(error))
         if (!(await this.#api.pause(retryMs(attempt, error)))) return false
       }
     }
   }
 
-  #troubled(what: Concern, why: string | undefined): void {
+  #onTrouble(what: Concern, why: string | undefined): void {
     if (this.#troubles.get(what) === why) return
     this.#troubles.set(what, why)
     if (why !== undefined)

@@ -10,7 +10,7 @@ const hints: readonly (readonly [form: RegExp, hint: string])[] = [
 /** The reason of a 403, with a hint. A task keeps only the start of a long reason, so this leaves out what does not help. */
 export function explainDenial(message: string): string {
   const fullText = message.replace(/^\S+ (?:"[^"]*" )?is forbidden: /, '')
-  // Pod Security adds to each violation the fields of the pod that would mend it.
+  // Pod Security adds to each violation the fields of the pod that would fix it.
   const reason = fullText.startsWith('violates PodSecurity')
     ? fullText.replace(/ \([^()]* must set securityContext[^()]*\)/g, '')
     : fullText

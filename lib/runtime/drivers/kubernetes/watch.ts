@@ -13,7 +13,7 @@ export interface Watcher {
   listing(): (pods: readonly LivePod[]) => void
   changed(pod: LivePod, isGone: boolean): void
   /** Called with undefined when the watch works. */
-  troubled(reason: string | undefined): void
+  onTrouble(reason: string | undefined): void
 }
 
 /** The server ends a watch after this time. A connection that has died silently goes unnoticed for a little longer. */
@@ -43,7 +43,7 @@ export async function watchPods(api: Api, ownPod: string, watcher: Watcher): Pro
       if (api.closed.aborted) return
       version = undefined
       const advice = owner === undefined && statusOf(error) === 404 ? "; give the driver the name of the peer's own pod" : ''
-      if (statusOf(error) !== 410) watcher.troubled(messageOf(error) + advice)
+      if (statusOf(error) !== 410) watcher.onTrouble(messageOf(error) + advice)
       await api.pause(retryMs(failures++, error))
     }
   }
@@ -53,7 +53,7 @@ export async function watchPods(api: Api, ownPod: string, watcher: Watcher): Pro
 async function follow(api: Api, labelSelector: string, from: string, watcher: Watcher): Promise<string | undefined> {
   const query = { labelSelector, resourceVersion: from, watch: '1', allowWatchBookmarks: '1', timeoutSeconds: `${watchSeconds}` }
   const response = await api.open('GET', 'pods', { query, signal: AbortSignal.timeout((watchSeconds + 10) * 1_000) })
-  watcher.troubled(undefined)
+  watcher.onTrouble(undefined)
   let version = from
   try {
     for await (const line of createInterface({ input: response })) {

@@ -93,7 +93,7 @@ export class Guardian {
     // Neither the helper nor its pipe may keep the host process alive.
     shell.unref()
     if (shell.stdin instanceof Socket) shell.stdin.unref()
-    for (const group of this.#groups) this.#tell(`+ ${group}\n`)
+    for (const group of this.#groups) this.#write(`+ ${group}\n`)
   }
 
   /** Respawns the helper. Retries if the spawn throws (out of memory), because no caller could handle the error. */
@@ -112,12 +112,12 @@ export class Guardian {
   /** Registers a group. Call it in the same turn as the spawn: libuv writes a short line to a pipe synchronously. */
   watch(group: number): void {
     this.#groups.add(group)
-    this.#tell(`+ ${group}\n`)
+    this.#write(`+ ${group}\n`)
   }
 
   /** Unregisters an empty group, because its id may be reused. */
   forget(group: number): void {
-    if (this.#groups.delete(group)) this.#tell(`- ${group}\n`)
+    if (this.#groups.delete(group)) this.#write(`- ${group}\n`)
   }
 
   /** Ends the helper, which kills any remaining tasks. Waits at most `closeMaxMs`, in case it blocks in the kernel. */
@@ -133,7 +133,7 @@ export class Guardian {
     shell.unref()
   }
 
-  #tell(line: string): void {
+  #write(line: string): void {
     this.#shell?.stdin?.write(line)
   }
 }

@@ -21,7 +21,7 @@ export interface ProxyContext {
   readonly passages: OpenConnections<Passage>
   readonly counters: Counters
   warn(message: string): void
-  /** Whether the forwarded headers and the PROXY header of a client at this address are believed. */
+  /** Whether the forwarded headers and the PROXY header of a client at this address are trusted. */
   readonly isTrusted: (address: string) => boolean
   /** The address of ports that name none. Undefined means all addresses. */
   publishAddress(): string | undefined

@@ -4,7 +4,7 @@ import { io as connect, type Socket } from 'socket.io-client'
 import type { Test } from 'tap'
 import { type AdapterOptions, createAdapter } from '../../../../lib/frontends/adapters/socket-io/index.js'
 import type { Topics } from '../../../../lib/index.js'
-import { patienceMs } from '../../../support/eventually.js'
+import { testTimeoutMs } from '../../../support/eventually.js'
 import { eventually } from '../../support.js'
 import { type Members, serve } from './support.js'
 
@@ -13,7 +13,7 @@ export function collectAcks(clients: Pick<Server, 'timeout'>): Promise<string[]>
   const original = setTimeout
   Object.assign(globalThis, { setTimeout: (...args: Parameters<typeof original>) => original(...args).unref() })
   try {
-    return clients.timeout(patienceMs).emitWithAck('ask')
+    return clients.timeout(testTimeoutMs).emitWithAck('ask')
   } finally {
     globalThis.setTimeout = original
   }
@@ -44,13 +44,13 @@ export async function socketServer(t: Test, cluster: Topics, name: string, optio
     return { socket, notes }
   }
   const [main, admin] = await Promise.all([open('/'), open('/admin')])
-  const names = async () => (await io.timeout(patienceMs).fetchSockets()).map(({ data }) => data.name as string).sort()
+  const names = async () => (await io.timeout(testTimeoutMs).fetchSockets()).map(({ data }) => data.name as string).sort()
   const counts = (count: number) => eventually(`${count} servers`, async () => (await io.sockets.adapter.serverCount()) === count)
   return Object.assign(main, { io, errors, admin, names, counts })
 }
 
 export async function testSocketIo(t: Test, members: Members): Promise<void> {
-  const start = (at: 0 | 1 | 2, name: string) => socketServer(t, members[at], name, { deadlineMs: patienceMs })
+  const start = (at: 0 | 1 | 2, name: string) => socketServer(t, members[at], name, { deadlineMs: testTimeoutMs })
   const [a, b, c] = await Promise.all([start(0, 'a'), start(1, 'b'), start(2, 'c')])
   await Promise.all([a, b, c].map(({ counts }) => counts(3)))
   /** What each client has received since the last call. */

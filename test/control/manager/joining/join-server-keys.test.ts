@@ -65,9 +65,9 @@ t.test('no trust update is built for changes that members do not need at once', 
     return trust(to)
   }
   const over = new AbortController()
-  const news = server.trustUpdates('member', over.signal)
-  await news.next()
-  const next = news.next()
+  const updates = server.trustUpdates('member', over.signal)
+  await updates.next()
+  const next = updates.next()
   for (const id of ['shortworker1', 'shortworker2']) {
     const about = { name: id, role: 'worker', availability: 'active', labels: {}, address: '', raftId: undefined } as const
     await harness.submit(
@@ -83,7 +83,7 @@ t.test('no trust update is built for changes that members do not need at once', 
   t.match((await next).value, { removed: ['shortworker1', 'shortworker2'] }, 'the change is sent with the next required update')
   t.equal(made, 2)
   over.abort()
-  t.match(await news.next(), { done: true })
+  t.match(await updates.next(), { done: true })
 })
 
 t.test('an unknown token is checked again after the manager has caught up', async (t) => {

@@ -14,7 +14,7 @@ class SharedCluster {
   conf: ConfState
   readonly wanted: number[]
   /** The outcome of the next change: it commits, or the leader dies before or after the commit. */
-  fate: 'done' | 'lost before' | 'lost after' = 'done'
+  outcome: 'done' | 'lost before' | 'lost after' = 'done'
   readonly changed: string[] = []
 
   constructor(voters: readonly number[], wanted: number[]) {
@@ -55,27 +55,27 @@ class SharedCluster {
   }
 
   async #change(change: ConfChange): Promise<ConfState> {
-    const { fate } = this
-    if (fate !== 'lost before') {
+    const { outcome } = this
+    if (outcome !== 'lost before') {
       this.conf = changeConf(this.conf, change)
       this.changed.push(change.changes.map(({ type, nodeId }) => `${type}${nodeId}`).join(' '))
     }
-    if (fate === 'done') return this.conf
+    if (outcome === 'done') return this.conf
     throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', 'this peer lost its leadership', { requestId: '' })
   }
 }
 
-for (const fate of ['lost before', 'lost after'] as const) {
+for (const outcome of ['lost before', 'lost after'] as const) {
   t.test(
-    `a manager's record is gone and the leader dies, its change of raft ${fate}: the next leader finishes, once`,
+    `a manager's record is gone and the leader dies, its change of raft ${outcome}: the next leader finishes, once`,
     async (t) => {
       const shared = new SharedCluster([1, 2, 3], [1, 2])
-      shared.fate = fate
+      shared.outcome = outcome
       const first = shared.lead(1)
       first.controller.start()
       await first.settled
       await first.controller.stop()
-      shared.fate = 'done'
+      shared.outcome = 'done'
       const second = shared.lead(2)
       second.controller.start()
       await second.controller.stop()

@@ -107,12 +107,12 @@ t.test('following the plan reaches the wanted voters, whatever the start, one sa
       let self = first
       const stay = want.filter((id) => !leave.includes(id))
       // Raft needs at least one voter, so the last voter is never asked to leave.
-      const wish = wanted(...(stay.length === 0 ? [first] : stay))
-      let leaving = wanted(...leave.filter((id) => !wish.some(({ raftId }) => raftId === id)))
+      const desired = wanted(...(stay.length === 0 ? [first] : stay))
+      let leaving = wanted(...leave.filter((id) => !desired.some(({ raftId }) => raftId === id)))
       for (let steps = 0; steps < 60; steps++) {
         const progress = new Map([...state.voters, ...state.learners].map((id) => [id, seen(1_000)]))
         const responsive = new Set(state.voters)
-        const step = planRoles(view({ self, conf: state, wanted: wish, leaving, progress, responsive }))
+        const step = planRoles(view({ self, conf: state, wanted: desired, leaving, progress, responsive }))
         if (step === undefined) break
         if (step.type === 'release') {
           const { raftId } = step.member
@@ -129,11 +129,11 @@ t.test('following the plan reaches the wanted voters, whatever the start, one sa
       const names = (list: readonly number[]): string => [...list].sort().join()
       const isSettled = state.learners.length === 0 && leaving.length === 0
       // A leader without a record is unknown to the plan, and stays until the leader changes.
-      const expected = new Set([...wish.map(({ raftId }) => raftId), ...(isKnown(self) ? [] : [self])])
+      const expected = new Set([...desired.map(({ raftId }) => raftId), ...(isKnown(self) ? [] : [self])])
       return isSettled && names(state.voters) === names([...expected])
 
       function isKnown(id: number): boolean {
-        return wish.some(({ raftId }) => raftId === id)
+        return desired.some(({ raftId }) => raftId === id)
       }
     }),
   )

@@ -6,7 +6,7 @@ import { planServices, promotionOps, requestedAbort } from '../../../../lib/cont
 import { isServing } from '../../../../lib/control/orchestrator/task-predicates.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import { type CanaryPolicy, periodOf } from '../../../../lib/model/tasks/canary.js'
-import { trafficDoubt, trafficFault } from '../../../../lib/model/tasks/canary-traffic.js'
+import { promotionBlocker, trafficFault } from '../../../../lib/model/tasks/canary-traffic.js'
 import { taskId } from '../../../../lib/model/tasks/task.js'
 import { emptyCatalog } from '../../../../lib/model/traffic/catalog.js'
 import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
@@ -74,7 +74,7 @@ t.test('a canary fails on errors that are unlikely by chance, or on its rate fro
     [100, 31, 30, 'fails'],
   ] as const) {
     const counts = { canary: { requests, errors }, old: { requests: 100, errors: oldErrors } }
-    const found = trafficFault(counts, maxErrorRate) ? 'fails' : trafficDoubt(counts, maxErrorRate) ? 'waits' : 'passes'
+    const found = trafficFault(counts, maxErrorRate) ? 'fails' : promotionBlocker(counts, maxErrorRate) ? 'waits' : 'passes'
     t.equal(found, decision, `${errors} of ${requests}, beside ${oldErrors} of 100`)
   }
 })
@@ -87,9 +87,9 @@ t.test('requests that hang hold a promotion back until they are answered', async
   const sim = simWith({ promote: 10_000 }).deploy('v2').run(8_000)
   const counter = new CanaryCounter(catalogOf(sim), 'proxy')
   const ends = sim.running(sim.id).map((task) => counter.sent(taskId(task)))
-  t.equal(trafficDoubt(counter.reports()[0]!, 0.05), 'the canary has not answered 1 of 1 requests')
+  t.equal(promotionBlocker(counter.reports()[0]!, 0.05), 'the canary has not answered 1 of 1 requests')
   for (const end of ends) end?.()
-  t.equal(trafficDoubt(counter.reports()[0]!, 0.05), undefined)
+  t.equal(promotionBlocker(counter.reports()[0]!, 0.05), undefined)
 })
 
 t.test('few canaries at their limit fail by chance, although each of their first 49 requests is judged', async (t) => {

@@ -6,7 +6,7 @@ import {
   stopsAllowed,
   updatesAllowed,
 } from '../../../../lib/control/orchestrator/rollout/policy.js'
-import { Standings } from '../../../../lib/control/orchestrator/stops/standing.js'
+import { TaskRanking } from '../../../../lib/control/orchestrator/stops/task-ranking.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import { instantReports } from '../../../../lib/model/tasks/reports.js'
 import { defaultOrder } from '../../../../lib/model/tasks/update-order.js'
@@ -69,7 +69,7 @@ t.test('a field that is out of range or contradictory is named with its accepted
 
 t.test("a rollback that keeps the old tasks does not forget their image's VOLUME", async (t) => {
   const sim = new RolloutSimulation({ ...served, task: { image: 'db:1' } }, { level: 7, drivers: ['docker'] })
-  const order = () => new Standings(sim.tables, sim.web, sim.nowMs, instantReports).policy.order
+  const order = () => new TaskRanking(sim.tables, sim.web, sim.nowMs, instantReports).policy.order
   sim.apply({ op: 'service.imageVolumes', id: sim.id, specVersion: 1 })
   for (const image of ['db:typo', 'db:other-typo']) sim.deploy('missing', { task: { image } }).run()
   t.strictSame([sim.rollout.phase, sim.running(sim.id).map(({ specVersion }) => specVersion)], ['rolled-back', [1]])

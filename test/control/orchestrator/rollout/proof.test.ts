@@ -35,7 +35,7 @@ for (const [loss, lose] of Object.entries(losses)) {
 
 t.test('the time for which a new leader has not heard of a node proves nothing', async (t) => {
   const sim = new RolloutSimulation({}, { nodes: 1, level }).deploy('v2').run(1_000)
-  sim.silence = Object.assign(() => 0, { isUnheard: () => true })
+  sim.silence = Object.assign(() => 0, { isUnreported: () => true })
   t.equal(sim.run(20_000).rollout.phase, 'updating')
   sim.observe(sim.running(sim.id)[0] as Task, 'failed', 'the peer restarted')
   sim.silence = () => 0

@@ -78,10 +78,10 @@ const plain = {
   seed: fc.nat(),
   level: fc.constantFrom(ownSoftware.level, ownSoftware.level, 5),
 }
-const stories = fc.record(plain)
+const scenarios = fc.record(plain)
 
 /** The version `faulty` runs well, and fails a third of its requests. */
-const canaryStories = fc.record({
+const canaryScenarios = fc.record({
   ...plain,
   cpus: fc.constantFrom(0.1, 0.1, 0.1, 4),
   canary: fc.record(
@@ -106,13 +106,13 @@ const canaryStories = fc.record({
   ),
 })
 type ValueOf<Drawn> = Drawn extends fc.Arbitrary<infer Value> ? Value : never
-type Story = (ValueOf<typeof stories> | ValueOf<typeof canaryStories>) & { readonly canary?: CanaryPolicy }
+type Scenario = (ValueOf<typeof scenarios> | ValueOf<typeof canaryScenarios>) & { readonly canary?: CanaryPolicy }
 
 const placing: Planner = (view, nowMs) => [{ ops: planPlacement(view, nowMs).ops, wakeAtMs: undefined }]
 
 class Simulation {
   readonly managers: Managers
-  readonly #story: Story
+  readonly #scenario: Scenario
   readonly #sim: RolloutSimulation
   readonly #loss: () => Loss
   readonly #minRunning: number
@@ -121,21 +121,21 @@ class Simulation {
   /** By command, the longest time for which the simulated workers have run one of its tasks. */
   readonly #ranMs = new Map<string, number>()
 
-  constructor(story: Story, loss: () => Loss) {
-    const { replicas, spare, isGlobal, cpus, update, canary } = story
-    this.#story = story
+  constructor(scenario: Scenario, loss: () => Loss) {
+    const { replicas, spare, isGlobal, cpus, update, canary } = scenario
+    this.#scenario = scenario
     this.#loss = loss
     this.#minRunning = Math.max(0, (isGlobal ? 3 : replicas) - spare)
     this.#sim = new RolloutSimulation(
       {
         mode: isGlobal ? 'global' : { replicas },
         task: { resources: { reserve: { cpus } } },
-        update: { ...update, ...(canary && { canary }), ...(canary && story.level > 5 && { skipPortCheck: true }) },
+        update: { ...update, ...(canary && { canary }), ...(canary && scenario.level > 5 && { skipPortCheck: true }) },
         ...(canary && { routes: [{ host: 'web.test' }] }),
         rollback: { ...update, onFailure: 'pause' },
         availability: { minRunning: this.#minRunning },
       },
-      { level: story.level },
+      { level: scenario.level },
     )
     this.#nowMs = this.#sim.nowMs
     this.managers = new Managers(this.#sim.tables)
@@ -152,7 +152,7 @@ class Simulation {
   }
 
   play(): this {
-    for (const event of this.#story.events) {
+    for (const event of this.#scenario.events) {
       const was = this.service
       this.#recordRunning()
       this.#insist(this.#opsOf(event))
@@ -177,7 +177,7 @@ class Simulation {
     return this
   }
 
-  #opsOf({ action, command, which }: Story['events'][number]): readonly Op[] {
+  #opsOf({ action, command, which }: Scenario['events'][number]): readonly Op[] {
     const { tables } = this.managers
     const { id, spec, rollout } = this.service
     const node = [...tables.nodes()][which]
@@ -191,9 +191,9 @@ class Simulation {
       case 'scale':
       case 'zero':
       case 'label': {
-        const mode = { replicas: action === 'zero' ? 0 : this.#story.replicas + which }
+        const mode = { replicas: action === 'zero' ? 0 : this.#scenario.replicas + which }
         const next =
-          action === 'label' || this.#story.isGlobal ? { ...spec, labels: { at: String(this.#changes++) } } : { ...spec, mode }
+          action === 'label' || this.#scenario.isGlobal ? { ...spec, labels: { at: String(this.#changes++) } } : { ...spec, mode }
         return isDeepStrictEqual(next, spec) ? [] : [{ op: 'service.update', id, spec: next }, ...newDeploy(tables, id, next)]
       }
       case 'promote':
@@ -330,10 +330,10 @@ class Simulation {
     }
     const slotsOf = (tasks: readonly Task[]): number =>
       new Set(tasks.filter((task) => task.specVersion >= canary.fromVersion && isMeantToRun(task)).map(({ slot }) => slot)).size
-    const most = canaryCountOf(canary, this.#story.isGlobal ? 3 : (was.spec.mode?.replicas ?? 0))
-    if (!this.#story.isGlobal || this.#story.update.order === 'start-first')
+    const most = canaryCountOf(canary, this.#scenario.isGlobal ? 3 : (was.spec.mode?.replicas ?? 0))
+    if (!this.#scenario.isGlobal || this.#scenario.update.order === 'start-first')
       assert(slotsOf(this.#tasks) <= Math.max(most, slotsOf(before)), 'no more slots try the version than the canary allows')
-    if (this.#story.update.order === 'stop-first' || [...tables.nodes()].some(({ drain }) => drain !== undefined)) return
+    if (this.#scenario.update.order === 'stop-first' || [...tables.nodes()].some(({ drain }) => drain !== undefined)) return
     const serving = new Set(
       this.#tasks.filter((task) => isServing(task) && task.specVersion < canary.fromVersion).map(({ slot }) => slot),
     )
@@ -350,7 +350,7 @@ class Simulation {
     // Scaling down, and the end of a drain's time, stop tasks whatever the budget.
     const isChosen = ({ handle, node = '', specVersion }: Task): boolean =>
       !(
-        this.#story.update.order === 'start-first' &&
+        this.#scenario.update.order === 'start-first' &&
         specVersion >= (openCanaryOf(this.service)?.fromVersion ?? Number.POSITIVE_INFINITY)
       ) &&
       tables.task(handle)?.desired === 'shutdown' &&
@@ -360,7 +360,7 @@ class Simulation {
   }
 
   #checkSurge(before: readonly Task[]): void {
-    const { order, parallelism = Math.max(1, this.service.rollout?.done ?? 0) } = this.#story.update
+    const { order, parallelism = Math.max(1, this.service.rollout?.done ?? 0) } = this.#scenario.update
     const surgeOf = (tasks: readonly Task[]): number => {
       const started = tasks.filter(
         ({ desired, observed }) =>
@@ -405,7 +405,7 @@ t.test(
   { timeout: 600_000 },
   async (t) => {
     fc.assert(
-      fc.property(stories, (story) => void new Simulation(story, () => 'never').play()),
+      fc.property(scenarios, (scenario) => void new Simulation(scenario, () => 'never').play()),
       runs(40),
     )
     t.pass()
@@ -416,7 +416,7 @@ t.test(
   'a canary keeps to its slots, is promoted only if it is good, and ends whatever happens',
   { timeout: 600_000 },
   async (t) => {
-    const property = fc.property(canaryStories, (story) => void new Simulation(story, () => 'never').play())
+    const property = fc.property(canaryScenarios, (scenario) => void new Simulation(scenario, () => 'never').play())
     t.doesNotThrow(() => fc.assert(property, runs(25)))
   },
 )
@@ -425,10 +425,10 @@ t.test('leader changes at any moment neither reset nor repeat a step', { timeout
   // Elections add log entries, so the versions of the records differ.
   const outcomeOf = ({ managers }: Simulation) =>
     managers.replicas.map((tables) => [...tables.services(), ...tables.tasks()].map((record) => ({ ...record, version: 0 })))
-  const property = fc.property(fc.oneof(stories, canaryStories), (story) => {
-    const random = seededRandom(story.seed)
+  const property = fc.property(fc.oneof(scenarios, canaryScenarios), (scenario) => {
+    const random = seededRandom(scenario.seed)
     const loss = (): Loss => (['unsent', 'uncommitted'] as const)[Math.floor(random() * 12)] ?? 'never'
-    assert.deepEqual(outcomeOf(new Simulation(story, loss).play()), outcomeOf(new Simulation(story, () => 'never').play()))
+    assert.deepEqual(outcomeOf(new Simulation(scenario, loss).play()), outcomeOf(new Simulation(scenario, () => 'never').play()))
   })
   fc.assert(property, runs(16))
   t.pass()

@@ -41,7 +41,7 @@ export function leaderIsLost(): SkeinError {
 
 let wallMs = Date.UTC(2030, 0, 1)
 
-interface Story extends Partial<Pick<BackupRunDeps, 'key' | 'signal' | 'clock' | 'onRetry'>> {
+interface Scenario extends Partial<Pick<BackupRunDeps, 'key' | 'signal' | 'clock' | 'onRetry'>> {
   /** By volume, its bytes or what the manager sends at each attempt. */
   readonly volumes?: Readonly<Record<string, Uint8Array | (() => Iterable<GroupItem> | AsyncIterable<GroupItem>)>>
   /** The volumes of the first plan, if they differ. */
@@ -55,7 +55,7 @@ interface Story extends Partial<Pick<BackupRunDeps, 'key' | 'signal' | 'clock' |
 /** Writes a run without any pause between attempts. */
 export function write(
   target: Target,
-  { volumes = {}, before, awaitingCommands = [], level = 7, cluster = 'aaaaaaaaaaaa', origin = cluster, ...deps }: Story = {},
+  { volumes = {}, before, awaitingCommands = [], level = 7, cluster = 'aaaaaaaaaaaa', origin = cluster, ...deps }: Scenario = {},
 ) {
   const plans = [before ?? Object.keys(volumes), Object.keys(volumes)]
   const rest = { level, awaitingCommands, withoutData: [], warnings: [], pauses: [], leftOut: [] }

@@ -6,13 +6,13 @@ import { addChangeOptions, addSpecOptions, changesFrom } from '../../../../lib/f
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 
-const surroundings = { cwd: '/here', env: { SHELL_VAR: 'shell' }, fileEnv: {} }
+const context = { cwd: '/here', env: { SHELL_VAR: 'shell' }, fileEnv: {} }
 
 /** The changes that these update flags produce. */
 function changesOf(flags: readonly string[]): ReturnType<typeof changesFrom> {
-  const command = addChangeOptions(new Command().exitOverride(), surroundings)
+  const command = addChangeOptions(new Command().exitOverride(), context)
   command.parse(flags, { from: 'user' })
-  return changesFrom('update', command.opts(), surroundings)
+  return changesFrom('update', command.opts(), context)
 }
 
 const web: ServiceSpec = {
@@ -183,8 +183,8 @@ t.test('every key of a spec is a setting: whatever is dropped is named', (t) => 
 
 t.test('create and update have the same flags for single values, and one each for lists and maps', (t) => {
   const flagsOf = (command: Command): ReadonlySet<string> => new Set(command.options.map(({ long }) => long ?? ''))
-  const create = flagsOf(addSpecOptions(new Command(), surroundings))
-  const update = flagsOf(addChangeOptions(new Command(), surroundings))
+  const create = flagsOf(addSpecOptions(new Command(), context))
+  const update = flagsOf(addChangeOptions(new Command(), context))
   t.strictSame(
     [...create].filter((flag) => !update.has(flag)),
     [],

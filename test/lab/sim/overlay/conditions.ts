@@ -10,7 +10,7 @@ export interface Conditions {
   readonly duplicateRate: number
 }
 
-export const calm: Conditions = Object.freeze({ latencyMinMs: 0.5, latencyMaxMs: 1.5, lossRate: 0, duplicateRate: 0 })
+export const healthyNetwork: Conditions = Object.freeze({ latencyMinMs: 0.5, latencyMaxMs: 1.5, lossRate: 0, duplicateRate: 0 })
 
 /** TCP's initial retransmission timeout, which doubles on each retry. */
 const retransmitMs = 200

@@ -2,10 +2,10 @@
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import type { Packet } from '../../../../lib/overlay/swim/index.js'
-import { calm, OverlayNetwork, OverlaySim } from './index.js'
+import { healthyNetwork, OverlayNetwork, OverlaySim } from './index.js'
 
-const networkWith = (conditions: Partial<typeof calm>, seed = 1): OverlayNetwork =>
-  new OverlayNetwork({ ...calm, ...conditions }, seededRandom(seed))
+const networkWith = (conditions: Partial<typeof healthyNetwork>, seed = 1): OverlayNetwork =>
+  new OverlayNetwork({ ...healthyNetwork, ...conditions }, seededRandom(seed))
 const times = <T>(count: number, make: () => T): T[] => Array.from({ length: count }, make)
 
 interface Call {

@@ -1,3 +1,3 @@
-export { calm, OverlayNetwork } from './conditions.js'
+export { healthyNetwork, OverlayNetwork } from './conditions.js'
 export { OverlaySim } from './overlay-sim.js'
 export * from './scenarios.js'

@@ -18,7 +18,7 @@ import {
   type SwimEvent,
   type SwimOptions,
 } from '../../../../lib/overlay/swim/index.js'
-import { type Conditions, calm, OverlayNetwork } from './conditions.js'
+import { type Conditions, healthyNetwork, OverlayNetwork } from './conditions.js'
 import { RecordPool } from './record-pool.js'
 
 /** Bytes a link adds to one message: frame, channel, TLS record. */
@@ -99,7 +99,7 @@ export class OverlaySim {
     this.#random = seededRandom(seed)
     this.#pool = new RecordPool(members)
     this.options = resolveSwimOptions(swim)
-    this.network = new OverlayNetwork({ ...calm, ...conditions }, this.#random)
+    this.network = new OverlayNetwork({ ...healthyNetwork, ...conditions }, this.#random)
     const ids = idsOf(members, this.#random)
     const fresh = begin === 'cold' ? [] : ids.map((id, index) => freshRecord(id, index, this.options))
     const rosters = begin === 'apart' ? sides.map((side) => new Roster(seenFrom(side, fresh))) : [new Roster(fresh)]
@@ -379,7 +379,7 @@ export class OverlaySim {
           this.#dial(member, this.#at(this.indexOf(effect.peer)))
           break
         case 'event':
-          this.#tell(member, effect.event)
+          this.#emit(member, effect.event)
           break
         case 'lanes':
         case 'outbid':
@@ -389,7 +389,7 @@ export class OverlaySim {
     this.#wakeLater(member)
   }
 
-  #tell(member: SimMember, event: SwimEvent): void {
+  #emit(member: SimMember, event: SwimEvent): void {
     if (this.#watchers.length === 0) return
     const observation = { atMs: this.nowMs, observer: member.index, subject: this.indexOf(event.member.id), event }
     for (const watcher of this.#watchers) watcher(observation)

@@ -64,14 +64,14 @@ function named(change: StoreChange): string {
 }
 
 /** Collects events up to the first mark, or a single resync. */
-async function toldSince(store: Store, since: number, kinds?: readonly ChangeKind[]): Promise<StoreChange[]> {
-  const told: StoreChange[] = []
+async function changesSince(store: Store, since: number, kinds?: readonly ChangeKind[]): Promise<StoreChange[]> {
+  const reported: StoreChange[] = []
   for await (const change of store.watch({ since, ...(kinds && { kinds }) })) {
     if (change.type === 'mark') break
-    told.push(change)
+    reported.push(change)
     if (change.type === 'resync') break
   }
-  return told
+  return reported
 }
 
 t.test('a reader can resume after any change, on any replica, without gaps or duplicates', async (t) => {
@@ -94,13 +94,13 @@ t.test('a reader can resume after any change, on any replica, without gaps or du
     store.applied(log.length)
   }
   for (const kinds of [undefined, ['task'], ['node', 'kv'], ['service']] as const) {
-    const all = await toldSince(first.store, 0, kinds)
+    const all = await changesSince(first.store, 0, kinds)
     t.ok(all.length > 2)
     for (const [at, { version }] of all.entries()) {
       const rest = all.slice(at + 1).map(named)
-      const told = async (store: Store) => (await toldSince(store, version, kinds)).map(named)
-      t.same(await told(second.store), rest, `${kinds} after ${version}`)
-      t.same(await told(restored.store), version < restoredAt ? ['resync'] : rest, `restored, ${kinds} after ${version}`)
+      const reported = async (store: Store) => (await changesSince(store, version, kinds)).map(named)
+      t.same(await reported(second.store), rest, `${kinds} after ${version}`)
+      t.same(await reported(restored.store), version < restoredAt ? ['resync'] : rest, `restored, ${kinds} after ${version}`)
     }
   }
 })
@@ -108,7 +108,7 @@ t.test('a reader can resume after any change, on any replica, without gaps or du
 t.test('a command’s last delivered change has the command’s version, and earlier changes have lower versions', async (t) => {
   const { store, submit } = await openHarness()
   await submit(put('a'), ...node('node00000001'), put('b'), ...node('node00000002'))
-  const versions = async (kinds?: readonly ChangeKind[]) => (await toldSince(store, 0, kinds)).map(({ version }) => version)
+  const versions = async (kinds?: readonly ChangeKind[]) => (await changesSince(store, 0, kinds)).map(({ version }) => version)
   t.same(await versions(), [0.125, 0.25, 0.375, 1])
   t.same(await versions(['kv']), [0.125, 1])
   t.same((await versions()).map(Math.round), [0, 0, 0, 1], 'a rounded version repeats changes but loses none')

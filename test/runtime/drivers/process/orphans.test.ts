@@ -97,8 +97,8 @@ t.test(
   { skip: process.platform !== 'linux' },
   async (t) => {
     const dir = join(t.testdir(), 'tasks')
-    const tell = ['sh', '-c', 'echo $$; exec sleep 1000']
-    const peer = await startHost(t, { dir, commands: [tell, escapes], secrets: { password: 'hunter2' } })
+    const printPid = ['sh', '-c', 'echo $$; exec sleep 1000']
+    const peer = await startHost(t, { dir, commands: [printPid, escapes], secrets: { password: 'hunter2' } })
     const secrets = secretsOf(dir)
     const hadSecrets = existsSync(secrets) // false on systems without /dev/shm
     for (const where of ['here', 'in a container']) {

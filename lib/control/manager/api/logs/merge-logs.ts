@@ -63,7 +63,7 @@ export async function* mergeLogs(
         if (position.isNew(line)) await lines.push(line)
       }
     }
-    /** Rethrows an error that another attempt would not mend. */
+    /** Rethrows an error that another attempt would not fix. */
     const awaitNode = async (error: unknown): Promise<void> => {
       // A restarted peer has to receive its tasks again.
       const isPassing =

@@ -121,9 +121,9 @@ export async function gatherLogs(sources: Sources, scope: LogScope, request: Log
   const apart = new BoundedLines<LogLine>(readLimit)
   const responses = await Promise.all(
     Array.from(sources.nodes, (node) => {
-      const patience = searches ? 'search' : hosts.has(node.id) && !request.follow ? 'listed' : 'other'
+      const timeoutKind = searches ? 'search' : hosts.has(node.id) && !request.follow ? 'listed' : 'other'
       const take = (line: LogLine): void => (listed.has(`${line.task} ${node.id}`) ? apart : together).add(line)
-      return queryNode(sources, node, scope, withExtraLine(request), { firstMs: firstResponseMs[patience], take, signal })
+      return queryNode(sources, node, scope, withExtraLine(request), { firstMs: firstResponseMs[timeoutKind], take, signal })
     }),
   )
   const [ofAll, ofListed] = [together.result(), apart.result()]

@@ -8,13 +8,13 @@ import { gathered } from '../../flags.js'
 import type { Session } from '../../session.js'
 import {
   clusterSupply,
+  dialectOptionsOf,
   type FileFlags,
   findDeployed,
   outlineFiles,
   readingOption,
   readStackFiles,
   supplyOf,
-  wishesOf,
 } from '../stacks/stack-files.js'
 
 /** Compose's flags before the subcommand. */
@@ -51,7 +51,7 @@ export async function loadQuietly(session: Session, enable: readonly string[]): 
   const { loadProject } = await import('../../../../features/stacks/compose/load-project.js')
   const flags = fileFlagsOf(session)
   const supply = supplyOf(session, (session.options as ProjectFlags).projectName, flags)
-  return await loadProject({ ...supply, ...clusterSupply(session), enable }, wishesOf(flags), findDeployed(session))
+  return await loadProject({ ...supply, ...clusterSupply(session), enable }, dialectOptionsOf(flags), findDeployed(session))
 }
 
 /** The name of the project's stack. With `-p` or COMPOSE_PROJECT_NAME, it needs no files. */
@@ -59,7 +59,7 @@ export async function projectName(session: Session): Promise<string> {
   const { Project } = await import('../../../../features/stacks/compose/project.js')
   const flags = fileFlagsOf(session)
   const supply = supplyOf(session, (session.options as ProjectFlags).projectName, flags)
-  return await new Project(supply, 'services').name(wishesOf(flags), findDeployed(session))
+  return await new Project(supply, 'services').name(dialectOptionsOf(flags), findDeployed(session))
 }
 
 /**
@@ -76,7 +76,7 @@ export async function outlineProject(
   const flags = fileFlagsOf(session)
   const project = new Project({ ...supplyOf(session, name, flags), ...clusterSupply(session), enable: named }, 'services')
   try {
-    const { outline } = await project.choose(wishesOf(flags), findDeployed(session))
+    const { outline } = await project.choose(dialectOptionsOf(flags), findDeployed(session))
     return { stack: outline.name, files: outline }
   } catch (error) {
     if (!isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') || error.detail.option !== 'compose-file') throw error

@@ -12,11 +12,11 @@ import type { FlagContext } from '../../service-spec/setting.js'
 import type { Session } from '../../session.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
 
-export function addAutoscaleCommand(service: Command, withSession: WithSession, surroundings: FlagContext): void {
+export function addAutoscaleCommand(service: Command, withSession: WithSession, context: FlagContext): void {
   const command = service
     .command('autoscale <service>')
     .description('configure autoscaling; without options, show the last scaling decision')
-  addAutoscaleOptions(command, surroundings)
+  addAutoscaleOptions(command, context)
     .option('--off', 'disable autoscaling and keep the current number of replicas')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
   addSharedOptions(command).action(withSession(autoscale))

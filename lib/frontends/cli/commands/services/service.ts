@@ -34,20 +34,20 @@ import { UpdateCommand, updateService } from './service-update.js'
 import { type ChangeKind, type WaitOptions, waitFor } from './service-wait.js'
 import { inSlotOrder, taskColumns } from './task.js'
 
-export function addServiceCommands(program: Command, withSession: WithSession, surroundings: FlagContext): void {
+export function addServiceCommands(program: Command, withSession: WithSession, context: FlagContext): void {
   const service = program.command('service').description('manage services')
   const add = (usage: string, description: string): Command => addSharedOptions(service.command(usage).description(description))
   const create = service.command('create').description('create a service and wait until it is running')
   create.argument('[command...]', 'command to run, after --; with --image, the arguments for the entrypoint')
   addSharedOptions(
-    addSpecOptions(create, surroundings).option('-d, --detach', 'exit immediately instead of waiting for the service to run'),
+    addSpecOptions(create, context).option('-d, --detach', 'exit immediately instead of waiting for the service to run'),
   )
     .passThroughOptions()
     .action(withSession(createService))
   const run = addCommandRunner(program, 'run', '<image> [command...]').description(
     'run an image as a service, and print its address',
   )
-  addSpecOptions(run.usage('<image> [flags] [-- <command...>]'), surroundings).option(
+  addSpecOptions(run.usage('<image> [flags] [-- <command...>]'), context).option(
     '-d, --detach',
     'exit immediately instead of waiting for the service to run',
   )
@@ -58,7 +58,7 @@ export function addServiceCommands(program: Command, withSession: WithSession, s
   update
     .argument('[service...]', 'service to update, optionally followed by -- and a new command')
     .usage('[flags] <service> [-- <command...>]')
-  addChangeOptions(update, surroundings)
+  addChangeOptions(update, context)
     .option('--force', 'replace all tasks even if nothing has changed')
     .option('--plan', 'show the planned changes without applying them (dry run)')
     .option('--exit-code', `with --plan: ${planExitCodeHelp}`)
@@ -76,7 +76,7 @@ export function addServiceCommands(program: Command, withSession: WithSession, s
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
     .action(withSession(scale))
   addServiceStopCommands(service, withSession)
-  addAutoscaleCommand(service, withSession, surroundings)
+  addAutoscaleCommand(service, withSession, context)
   add(
     'restart <service...>',
     'restart all tasks one by one, including those out of restart attempts, or run a job now; waits for completion',

@@ -13,7 +13,7 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { readLocalFiles } from '../../local-files.js'
 import { finderOf, repeatedSecrets } from '../../repeated-secrets.js'
 import type { Session } from '../../session.js'
-import { type FileFlags, printDiagnostics, supplyOf, wishesOf } from './stack-files.js'
+import { dialectOptionsOf, type FileFlags, printDiagnostics, supplyOf } from './stack-files.js'
 import { servicesOf } from './stack-services.js'
 
 interface ExportFlags extends FileFlags {
@@ -43,7 +43,7 @@ export async function printExport(session: Session, name: string | undefined, fl
 
 async function fromFiles(session: Session, name: string | undefined, flags: FileFlags): Promise<Source> {
   const { surveyStack } = await import('../../../../features/stacks/compose/survey.js')
-  const survey = await surveyStack(supplyOf(session, name, flags), wishesOf(flags))
+  const survey = await surveyStack(supplyOf(session, name, flags), dialectOptionsOf(flags))
   const { stack, configs, exposed } = survey
   const displayPath = (path: string): string => `./${relative(session.deps.cwd, path)}`.replace(/^\.\/(?=\.\.)|\/$/, '')
   const sent = new Set(survey.paths.flatMap(({ path, target, send }) => (target === undefined || send === false ? [] : path)))

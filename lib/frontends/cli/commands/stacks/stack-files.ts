@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import type { Wishes } from '../../../../features/stacks/compose/choose-reading.js'
+import type { DialectOptions } from '../../../../features/stacks/compose/choose-reading.js'
 import type { FindDeployed } from '../../../../features/stacks/compose/deployed.js'
 import type { Supply } from '../../../../features/stacks/compose/load-from.js'
 import type { SourceMap } from '../../../../features/stacks/compose/source/source-tree.js'
@@ -13,7 +13,7 @@ import { gathered } from '../../flags.js'
 import { fileReader } from '../../read-file.js'
 import type { Session } from '../../session.js'
 
-export interface FileFlags extends Wishes {
+export interface FileFlags extends DialectOptions {
   readonly composeFile?: readonly string[] | undefined
   readonly envFile?: readonly string[] | undefined
   readonly profile?: readonly string[] | undefined
@@ -51,7 +51,7 @@ export async function readStackFiles(
 ): Promise<Stack> {
   const { loadProject } = await import('../../../../features/stacks/compose/load-project.js')
   const supply = { ...supplyOf(session, name, flags), ...clusterSupply(session), enable }
-  const stack = await loadProject(supply, wishesOf(flags), findDeployed(session))
+  const stack = await loadProject(supply, dialectOptionsOf(flags), findDeployed(session))
   printDiagnostics(session, stack)
   return stack
 }
@@ -85,7 +85,7 @@ export async function printConfig(session: Session, name: string | undefined, fl
 /** Reads a stack as if it were new, and prints its notes. */
 export async function outlineFiles(session: Session, name: string | undefined, flags: FileFlags) {
   const { outlineProject } = await import('../../../../features/stacks/compose/load.js')
-  const chosen = await outlineProject(supplyOf(session, name, flags), wishesOf(flags))
+  const chosen = await outlineProject(supplyOf(session, name, flags), dialectOptionsOf(flags))
   printDiagnostics(session, chosen.outline)
   return chosen
 }
@@ -113,7 +113,7 @@ export function clusterSupply(session: Session): Pick<Supply, 'nodes' | 'service
   }
 }
 
-export function wishesOf({ mode, reading, isCompose }: FileFlags): Wishes {
+export function dialectOptionsOf({ mode, reading, isCompose }: FileFlags): DialectOptions {
   return { mode, reading, isCompose }
 }
 

@@ -4,7 +4,7 @@ import { SkeinError } from '../../../../base/errors.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/spec/service.js'
 import { isClaimed, type Overlap } from '../../../../model/stacks/release.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
-import { closed, groupsOfSpec, objectionsToSpec, rejectViolations, ungranted } from '../../../../model/tenants/isolation.js'
+import { closed, groupsOfSpec, rejectViolations, specViolations, ungranted } from '../../../../model/tenants/isolation.js'
 import type { Namespace } from '../../../../model/tenants/namespace.js'
 import { resourcesIn } from '../../../../model/tenants/task-defaults.js'
 import type { View } from '../../view.js'
@@ -20,7 +20,7 @@ import { unboundVolumesIn, unboundVolumesOf } from './volume-count.js'
  * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED
  */
 export function applyIsolation(tenant: Namespace, spec: ServiceSpec, resolved: ResolvedServiceSpec): ResolvedServiceSpec {
-  rejectViolations(tenant.name, `service ${spec.name}`, objectionsToSpec(tenant, spec, resolved))
+  rejectViolations(tenant.name, `service ${spec.name}`, specViolations(tenant, spec, resolved))
   const groups = groupsOfSpec(spec)
   return { ...resolved, task: { ...resolved.task, ...resourcesIn(tenant, resolved.task) }, ...(groups.length > 0 && { groups }) }
 }

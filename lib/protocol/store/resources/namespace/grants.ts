@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/spec/service.js'
 import { coversHost, coversPort, hostOverlap, type PortRange, portRanges } from '../../../../model/tenants/grants.js'
-import { type Objection, portIndexes } from '../../../../model/tenants/isolation.js'
+import { type PolicyViolation, portIndexes } from '../../../../model/tenants/isolation.js'
 import { defaultNamespace, type Namespace } from '../../../../model/tenants/namespace.js'
 import { claimsOfTask } from '../../../../model/traffic/port.js'
 import { ingressClaims } from '../../../../model/traffic/resolve-ports.js'
@@ -27,11 +27,11 @@ export function rejectOthersGrants(view: View, spec: ResolvedServiceSpec): void 
 }
 
 /** What `rejectOthersGrants` would refuse, with its location in the spec. Only a caller that sees all namespaces learns the holder. */
-export function objectionsOfOthers(
+export function grantViolations(
   view: View,
   { spec, resolved }: { readonly spec: ServiceSpec; readonly resolved: ResolvedServiceSpec },
   { seesAll }: { readonly seesAll: boolean },
-): readonly Objection[] {
+): readonly PolicyViolation[] {
   const indexes = portIndexes(spec)
   const pathOf = (address: string): string => {
     const route = resolved.routes?.findIndex(({ host }) => host === address) ?? -1

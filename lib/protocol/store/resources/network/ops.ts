@@ -4,7 +4,7 @@ import { SkeinError } from '../../../../base/errors.js'
 import { anything, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
 import { needOfNote } from '../../../../model/object-note.js'
 import { routedLevel } from '../../../../model/routed/network.js'
-import { objectionsToNetwork, rejectViolations } from '../../../../model/tenants/isolation.js'
+import { networkViolations, rejectViolations } from '../../../../model/tenants/isolation.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import {
   checkNetworkName,
@@ -43,7 +43,7 @@ export const networkOps = {
         throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `network id ${id} exists already`, { kind: 'network', name: id })
       rejectTakenName(tables, checkNetworkName(name), namespace)
       const tenant = namespace === undefined ? undefined : tables.namespace(namespace)
-      if (tenant) rejectViolations(tenant.name, `network ${name}`, objectionsToNetwork(tenant, engine))
+      if (tenant) rejectViolations(tenant.name, `network ${name}`, networkViolations(tenant, engine))
       rejectOverQuota(tables, namespace, 'networks', { subject: `network ${name}`, more: 1 })
       if (routedSubnet !== undefined) {
         rejectOverQuota(tables, namespace, 'routedNetworks', { subject: `network ${name}`, more: 1 })

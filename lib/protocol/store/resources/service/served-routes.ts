@@ -78,7 +78,7 @@ export function servedRoutes(view: View, services: readonly Service[] = [...view
   const desired = new RouteIndex<ServedRoute>([...pending, ...table.values()])
   for (const route of pending.filter(isGuarded).sort((a, b) => a.path.length - b.path.length))
     for (const serving of displacedBy(new RouteIndex([...table.values()]), route)) {
-      const both = standingIn(serving, route)
+      const both = standInRoute(serving, route)
       table.set(routeKey(both), both)
     }
   // A host's only route with `tls` may be pending, and its certificate serves the other routes too.
@@ -107,7 +107,7 @@ function protectedRoutes(view: View, service: Service, routes: readonly Resolved
 }
 
 /** The route by which `serving` takes the requests of a protected route that is pending. */
-function standingIn(serving: ServedRoute, pending: OwnedRoute): ServedRoute {
+function standInRoute(serving: ServedRoute, pending: OwnedRoute): ServedRoute {
   const { tls, service, portIndex } = serving
   const path = isBelow(serving.path, pending.path) ? serving.path : pending.path
   const location = { host: pending.host, path, ...(tls && { tls, certificate: certificateOf(serving) }) }

@@ -35,8 +35,8 @@ export function keepCopy(draft: Draft, transfer: Transfer): void {
     ...inNamespace(namespace),
   }
   writeDataCopy(draft, { id, kind: 'copy', names, sources: parts.map(({ source }) => source), ...to, sizeBytes, atMs, ...rest })
-  const isTold = displaced.length > 0 && transfer.scheduledAtMs === undefined && levelOf(draft.tables.cluster) >= pinsLevel
-  enterPhase(draft, isTold ? { ...transfer, displaced: displaced.map((old) => old.id) } : transfer, 'done')
+  const shouldReport = displaced.length > 0 && transfer.scheduledAtMs === undefined && levelOf(draft.tables.cluster) >= pinsLevel
+  enterPhase(draft, shouldReport ? { ...transfer, displaced: displaced.map((old) => old.id) } : transfer, 'done')
 }
 
 /** @param marks Of the data on the target, by source. @throws {SkeinError} ERR_SKEIN_PRECONDITION */

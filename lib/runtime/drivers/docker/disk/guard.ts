@@ -49,7 +49,7 @@ export class DiskGuard {
     return this.#loop
   }
 
-  /** Another image, command or set of mounts may be the cure, so such a task gets its chance. */
+  /** Another image, command or set of mounts may be the fix, so such a task gets its chance. */
   async awaitFreeSpace(task: Writer['task'], signal: AbortSignal): Promise<void> {
     const unwanted = anySignal([signal, this.#deps.closing])
     while (this.#holds.get(task.service)?.program === programOf(task))

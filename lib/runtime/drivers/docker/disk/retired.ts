@@ -45,9 +45,9 @@ export class RetiredVolumes {
 
   async record(names: readonly string[]): Promise<void> {
     const { dir } = this.#deps
-    const isNews = names.join() !== this.#names?.join()
+    const hasChanged = names.join() !== this.#names?.join()
     this.#watch(names)
-    if (dir === undefined || !isNews) return
+    if (dir === undefined || !hasChanged) return
     const write = async (): Promise<void> => {
       await mkdir(dir, { recursive: true, mode: 0o700 })
       await writeFile(join(dir, listFile), names.map((name) => `${name}\n`).join(''))

@@ -11,7 +11,7 @@ const hopsMax = 16
  * Each proxy appends the address that it sees, so the chain is read from the right. The first address that is not trusted is the
  * client. That client has written whatever stands further left.
  */
-export function believedClient(headers: IncomingHttpHeaders, origin: Origin, isTrusted: (address: string) => boolean): Origin {
+export function forwardedClient(headers: IncomingHttpHeaders, origin: Origin, isTrusted: (address: string) => boolean): Origin {
   if (origin.isTrusted !== true) return origin
   const standard = headers['x-forwarded-for'] === undefined ? itemsOf(headers.forwarded) : []
   const listOf = (header: string, parameter: string): readonly string[] =>

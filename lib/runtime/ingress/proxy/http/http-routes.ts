@@ -12,7 +12,7 @@ import type { ProxyContext, ProxyPart } from '../context.js'
 import type { Wanted } from '../listeners.js'
 import type { Downstream } from './downstream.js'
 import { Exchange, type ExchangeDeps, type Forwarded } from './exchange.js'
-import { believedClient } from './forwarded.js'
+import { forwardedClient } from './forwarded.js'
 import { Front } from './front.js'
 import { IdlePool } from './idle-pool.js'
 import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from './messages.js'
@@ -198,7 +198,7 @@ export class HttpRoutes implements ProxyPart {
 
   #serve(downstream: Downstream, connection: Origin): void {
     const { counters, isTrusted } = this.#context
-    const origin = believedClient(downstream.head.headers, connection, isTrusted)
+    const origin = forwardedClient(downstream.head.headers, connection, isTrusted)
     const target = readTarget(downstream.head)
     const entry = target && this.#index.find(target.host, target.path)
     const challenge = target && this.#challenges.get(target.host)

@@ -1,7 +1,7 @@
 /** Tells the peer about load balancers that are not marked as trusted. */
 import type { IncomingHttpHeaders } from 'node:http'
 import type { RouteOptions } from '../../../../model/traffic/route-options.js'
-import { mistakesProxy, type UntrustedProxy } from '../../../../model/traffic/untrusted-proxy.js'
+import { treatsProxyAsClient, type UntrustedProxy } from '../../../../model/traffic/untrusted-proxy.js'
 import type { Origin } from './messages.js'
 
 /** Behind a balancer, every request would be reported. */
@@ -19,7 +19,7 @@ export class ProxyWatch {
     if (isTrusted || (route.allow ?? route.deny ?? route.rateLimit) === undefined) return
     if ((headers['x-forwarded-for'] ?? headers.forwarded ?? headers['x-real-ip']) === undefined) return
     const nowMs = performance.now()
-    if (nowMs - (this.#reportedMs.get(route) ?? -pauseMs) < pauseMs || !mistakesProxy(route, address)) return
+    if (nowMs - (this.#reportedMs.get(route) ?? -pauseMs) < pauseMs || !treatsProxyAsClient(route, address)) return
     this.#reportedMs.set(route, nowMs)
     this.#report({ service, address })
   }

@@ -7,7 +7,7 @@ import { type Notice, Tunnel, type TunnelUser } from './tunnel.js'
 export interface TunnelsDeps {
   fetchTicket(node: string, address: string): Promise<Ticket>
   userFor(node: string): TunnelUser
-  /** Whether the failure detector has doubts about the node. */
+  /** Whether the failure detector suspects the node. */
   isSilent(node: string): boolean
   /** A tunnel is closed because the other node does not respond. */
   lost(): void

@@ -6,7 +6,7 @@ import type { OwnerSummary, Range } from './messages.js'
 /** The refused epoch of an owner that is banned permanently. */
 export const never = Number.MAX_SAFE_INTEGER
 
-export class Holdings {
+export class OwnerTable {
   /** The rows this process writes. */
   readonly own: Keyspace
   readonly #owners = new Map<string, Keyspace>()

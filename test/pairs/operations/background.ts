@@ -11,14 +11,14 @@ import type { Meanwhile, Operation } from './operation.js'
 /** The time in which a ready check's result reaches the leader and the proxies. */
 const noticeMs = 800
 
-export const surroundings = {
+export const background = {
   unready: {
     methods: [],
     needs: ['ready-check'],
     async play(sim, meanwhile) {
       const [[container], { lastUnready }] = [sim.serving(), sim.ledger]
       if (container === undefined) return await meanwhile()
-      sim.tell(`slot ${container.slot} (${container.program.version}) turns unready`)
+      sim.record(`slot ${container.slot} (${container.program.version}) turns unready`)
       // Nobody could know of an unready task that no probe reaches.
       container.isUnreached = false
       container.isUnready = true
@@ -28,7 +28,7 @@ export const surroundings = {
       await sim.sleep(noticeMs)
       if (sim.serving().length > 0) lastUnready.delete(container)
       await meanwhile()
-      sim.tell(`slot ${container.slot} turns ready`)
+      sim.record(`slot ${container.slot} turns ready`)
       cancel()
       container.isUnready = false
       await sim.sleep(noticeMs)
@@ -42,11 +42,11 @@ export const surroundings = {
       // The engines call a container healthy before its first probe has passed.
       const containers = sim.serving()
       await sim.sleep(noticeMs)
-      sim.tell('probes do not reach the tasks that serve')
+      sim.record('probes do not reach the tasks that serve')
       for (const each of containers) each.isUnreached = true
       await sim.sleep(noticeMs)
       await meanwhile()
-      sim.tell('probes reach the tasks again')
+      sim.record('probes reach the tasks again')
       for (const each of containers) each.isUnreached = false
     },
   },
@@ -103,7 +103,7 @@ export const surroundings = {
     methods: ['namespaces.purge'],
     play: (sim, meanwhile) =>
       besideTeam(sim, meanwhile, (team) => {
-        sim.tell(`$ namespace rm ${team} --purge`)
+        sim.record(`$ namespace rm ${team} --purge`)
         return checkTeamWork(sim, team, undefined, () => sim.cluster.namespaces.remove(team, { purge: true }))
       }),
   },
@@ -115,7 +115,7 @@ export const surroundings = {
       const { services } = clusterOver(callerIn(team, sim.terminal.caller), sim.time.clock)
       const { task } = sideSpec(names.service, 'first')
       const mounts = [{ type: 'volume', source: names.volume, target: '/data' } as const]
-      sim.tell(`$ ${team} fills a volume of the same name`)
+      sim.record(`$ ${team} fills a volume of the same name`)
       const isCreated = await checkTeamWork(sim, team, 'first', async () => {
         await namespaces.create({ name: team, quota: { volumeBytes: 2 ** 20 } })
         await services.create({ name: names.service, task: { ...task, mounts }, update: { monitorMs: 1_000 } }, { wait: true })
@@ -143,7 +143,7 @@ async function besideTeam(
 ): Promise<void> {
   const team = `team${sim.serial()}`
   const { services } = clusterOver(callerIn(team, sim.terminal.caller), sim.time.clock)
-  sim.tell(`$ ${team} deploys a service of the same name`)
+  sim.record(`$ ${team} deploys a service of the same name`)
   const isCreated = await checkTeamWork(sim, team, 'first', async () => {
     await sim.cluster.namespaces.create({ name: team })
     await services.create(sideSpec(names.service, 'first'), { wait: true })

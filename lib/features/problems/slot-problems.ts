@@ -9,10 +9,10 @@ import { endedWithNode, isTerminal, ranAtMostMs, rank, settledMs, type Task, was
 import { volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
 
 /** The most telling first. `looping`: the task runs now, but its last attempts have crashed. `node`: a node is the cause. */
-export const troubleKinds = ['exhausted', 'failing', 'data', 'unhealthy', 'looping', 'pending', 'node', 'starting'] as const
+export const slotProblemKinds = ['exhausted', 'failing', 'data', 'unhealthy', 'looping', 'pending', 'node', 'starting'] as const
 
-export interface SlotTrouble {
-  readonly kind: (typeof troubleKinds)[number]
+export interface SlotProblem {
+  readonly kind: (typeof slotProblemKinds)[number]
   /** The attempt that shows the reason. */
   readonly task: Task
   readonly sinceMs?: number
@@ -40,24 +40,32 @@ export function slotsForEach({ view }: ProblemContext): number {
 
 /**
  * Slots with a recent failure are read first, so that a mass start hides none.
- * @param isTroubled Whether a node has a problem of its own.
+ * @param hasProblem Whether a node has a problem of its own.
  */
-export function troublesOf(context: ProblemContext, service: Service, slotsMax: number, isTroubled: (node: string) => boolean) {
+export function slotProblemsOf(
+  context: ProblemContext,
+  service: Service,
+  slotsMax: number,
+  hasProblem: (node: string) => boolean,
+) {
   const { failures, unsteady } = context.view.taskCounts(service.id)
   const slots = new Set<number>()
   for (const { slot, observedAtMs } of failures)
     if (context.nowMs - observedAtMs < loopMs && slots.add(slot).size >= slotsMax) break
   for (const slot of unsteady) if (slots.add(slot).size >= 2 * slotsMax) break
-  const all = [...slots].sort((a, b) => a - b).map((slot) => ofSlot(context, service, slot, isTroubled))
-  return { troubles: all.filter((each) => typeof each === 'object'), finished: all.filter((each) => each === 'finished').length }
+  const all = [...slots].sort((a, b) => a - b).map((slot) => ofSlot(context, service, slot, hasProblem))
+  return {
+    slotProblems: all.filter((each) => typeof each === 'object'),
+    finished: all.filter((each) => each === 'finished').length,
+  }
 }
 
 function ofSlot(
   { view, nowMs }: ProblemContext,
   service: Service,
   slot: number,
-  isTroubled: (node: string) => boolean,
-): SlotTrouble | 'finished' | undefined {
+  hasProblem: (node: string) => boolean,
+): SlotProblem | 'finished' | undefined {
   const tasks = [...view.tasksOfSlot(service.id, slot)]
   const live = tasks.filter(({ observed, desired }) => !isTerminal(observed) && rank(desired) <= rank('running'))
   const task = live.find(({ observed }) => observed === 'running') ?? live.at(-1) ?? tasks.at(-1)
@@ -74,7 +82,7 @@ function ofSlot(
     last !== undefined && crashes.filter(({ observed }) => observed !== 'rejected').length > 1 && ranAtMostMs(last) < loopMs
   const relapseMs = isLoop ? 2 * ranAtMostMs(last) : 0
   if (isLive && task.observed === 'running') {
-    if (isTroubled(task.node ?? '')) return undefined
+    if (hasProblem(task.node ?? '')) return undefined
     if (isFailing(task)) return { kind: 'unhealthy', task }
     const beyondMs = nowMs - task.observedAtMs - relapseMs
     if (!isLoop || beyondMs > settledMs) return undefined
@@ -86,7 +94,7 @@ function ofSlot(
   if (end !== undefined) return { kind: 'exhausted', task: end.task, sinceMs: (first ?? end.task).observedAtMs }
   const sinceMs = isLive ? task.createdAtMs : task.observedAtMs
   const owners = task.node === undefined || !isLive ? volumeOwnersOfTask(view, task).map(({ node }) => node) : []
-  const node = [task.node, earlier.at(-1)?.node, ...owners].find((each) => each !== undefined && isTroubled(each))
+  const node = [task.node, earlier.at(-1)?.node, ...owners].find((each) => each !== undefined && hasProblem(each))
   if (node !== undefined) return { kind: 'node', task, node, sinceMs }
   if (waitsForData(task)) return { kind: 'data', task, sinceMs }
   if (first !== undefined && last !== undefined && (task.observed !== 'pending' || task.desired === 'ready'))

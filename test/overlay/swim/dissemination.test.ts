@@ -63,8 +63,8 @@ function sent(effects: readonly Effect[], type: SwimMessage['type']): Packet[] {
 
 t.test('while no packet is lost the first wave reaches everyone: no seed takes much longer than another', async (t) => {
   for (const members of [30, 100, 300]) {
-    const news = seeds.map((seed) => broadcast({ members, seed }).allMs ?? Number.POSITIVE_INFINITY)
-    t.ok(Math.max(...news) <= 100, `${members}: news known to all after ${news.join(', ')} ms`)
+    const spreadTimes = seeds.map((seed) => broadcast({ members, seed }).allMs ?? Number.POSITIVE_INFINITY)
+    t.ok(Math.max(...spreadTimes) <= 100, `${members}: news known to all after ${spreadTimes.join(', ')} ms`)
     const deaths = seeds.slice(0, 5).map((seed) => detectDeath({ members, seed }, 'process'))
     const spread = deaths.map(({ firstMs = 0, allMs = Number.POSITIVE_INFINITY }) => allMs - firstMs)
     t.ok(

@@ -12,7 +12,7 @@ export class BrokenPromise extends Error {
   }
 }
 
-export class Story {
+export class Transcript {
   readonly lines: string[] = []
   readonly #print: (line: string) => void
   #hasEnded = false
@@ -22,7 +22,7 @@ export class Story {
   }
 
   /** Further lines of `text` are indented. */
-  tell(text: string): void {
+  record(text: string): void {
     if (this.#hasEnded) return
     const line = `${timeOf(performance.now())}  ${text.trimEnd().replaceAll('\n', '\n            ')}`
     this.lines.push(line)
@@ -35,7 +35,7 @@ export class Story {
   }
 }
 
-/** All times of the drill are those of `performance.now()`. The story and the hosts' logs show them as minutes and seconds. */
+/** All times of the drill are those of `performance.now()`. The transcript and the hosts' logs show them as minutes and seconds. */
 export function timeOf(ms: number): string {
   return `${String(Math.floor(ms / 60_000)).padStart(2, '0')}:${(Math.floor((ms % 60_000) / 100) / 10).toFixed(1).padStart(4, '0')}`
 }

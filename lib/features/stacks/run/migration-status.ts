@@ -6,13 +6,18 @@ import type { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { awaitedVersions, type MigrationStep, type RunProgress } from '../../../model/stacks/release-run.js'
 import type { View } from '../../../protocol/store/view.js'
 
-export type MigrationStanding =
+export type MigrationStepStatus =
   | { readonly state: 'passed' | 'running' }
   | { readonly state: 'failed'; readonly reason: string }
   /** Nothing under way will complete the migration. The release fails if that lasts for `deadlineMs`. */
   | { readonly state: 'stuck'; readonly reason: string; readonly deadlineMs: number; readonly isPausing: boolean }
 
-export function migrationStanding(view: View, planner: ReleasePlanner, run: RunProgress, step: MigrationStep): MigrationStanding {
+export function migrationStepStatus(
+  view: View,
+  planner: ReleasePlanner,
+  run: RunProgress,
+  step: MigrationStep,
+): MigrationStepStatus {
   const versions = awaitedVersions(planner.intent, run)
   const policies = step.migration.held.flatMap((name) => {
     const [spec, service] = [planner.specs.get(name), view.service(planner.found.get(name)?.id ?? '')]
@@ -21,16 +26,16 @@ export function migrationStanding(view: View, planner: ReleasePlanner, run: RunP
     const { rollout: _, ...updated } = { ...service, spec }
     return policyOf(view, updated, resolved)
   })
-  const stuck = (reason: string, limits: typeof policies): MigrationStanding => ({
+  const stuck = (reason: string, limits: typeof policies): MigrationStepStatus => ({
     state: 'stuck',
     reason,
     deadlineMs: Math.max(0, ...limits.map(({ progressDeadlineMs }) => progressDeadlineMs)),
     isPausing: policies.some(({ onFailure }) => onFailure !== 'rollback'),
   })
-  const standings = step.names.map((name): MigrationStanding => {
+  const statuses = step.names.map((name): MigrationStepStatus => {
     const { id = '', specVersion = 0 } = versions.get(name) ?? {}
     const service = view.service(id)
-    const failed = (reason: string): MigrationStanding =>
+    const failed = (reason: string): MigrationStepStatus =>
       step.migration.optional.includes(name) ? { state: 'passed' } : { state: 'failed', reason }
     if (service === undefined) return failed(`the migration ${name} was removed`)
     if (isUndone(service, specVersion)) return failed(`the migration ${name} was rolled back`)
@@ -42,7 +47,7 @@ export function migrationStanding(view: View, planner: ReleasePlanner, run: RunP
     const withDeadline = gate.previousRunOf === undefined ? [] : policies.filter(({ isDeadlineExplicit }) => isDeadlineExplicit)
     return withDeadline.length > 0 ? stuck(gate.reason, withDeadline) : { state: 'running' }
   })
-  const [worst] = ['failed', 'stuck', 'running'].flatMap((state) => standings.filter((each) => each.state === state))
+  const [worst] = ['failed', 'stuck', 'running'].flatMap((state) => statuses.filter((each) => each.state === state))
   return worst ?? { state: 'passed' }
 }
 

@@ -17,7 +17,7 @@ import { isServing, nodeIsGone } from '../task-predicates.js'
 import { brokenTunnel, type Uncertainty, uncertaintyOf } from './uncertainty.js'
 
 /** From the task that is missed least to the one that is missed most. */
-export const standing = {
+export const taskTier = {
   /** It gets no traffic. */
   out: 0,
   /** It fails its health check, or its version has failed, was never proven or has accepted no connection. */
@@ -33,7 +33,7 @@ export const standing = {
 const rebootMs = 300_000
 
 /** An instance is valid for one plan. */
-export class Standings {
+export class TaskRanking {
   readonly view: View
   readonly service: Service
   readonly spec: ResolvedServiceSpec
@@ -57,13 +57,13 @@ export class Standings {
 
   of(task: Task): number {
     const { view, service } = this
-    if (!isServing(task) || isUnready(task) || nodeIsGone(view, task) || transferHolding(view, task)) return standing.out
-    if (isFailing(task)) return standing.doubtful
+    if (!isServing(task) || isUnready(task) || nodeIsGone(view, task) || transferHolding(view, task)) return taskTier.out
+    if (isFailing(task)) return taskTier.doubtful
     const ofVersion = this.#byVersion.get(task.specVersion) ?? this.#ofVersion(task.specVersion)
     this.#byVersion.set(task.specVersion, ofVersion)
     if (ofVersion !== 'new') return ofVersion
-    if (!this.hasPassedMonitor(task)) return standing.onTrial
-    return openCanaryOf(service) === undefined ? standing.good : standing.canary
+    if (!this.hasPassedMonitor(task)) return taskTier.onTrial
+    return openCanaryOf(service) === undefined ? taskTier.good : taskTier.canary
   }
 
   /** True if a running task is healthy, and its node has observed it for `monitorMs`. */
@@ -72,8 +72,8 @@ export class Standings {
     return !isFailing(task) && this.nowMs >= fromMs + monitorMs && !awaitsReport(this.reports, task, fromMs, monitorMs)
   }
 
-  /** `unknown`: the task worked at its node's last report, but may be dead. @param least The lowest standing that counts. */
-  works(task: Task, least: number = standing.onTrial): 'yes' | 'no' | 'unknown' {
+  /** `unknown`: the task worked at its node's last report, but may be dead. @param least The lowest tier that counts. */
+  works(task: Task, least: number = taskTier.onTrial): 'yes' | 'no' | 'unknown' {
     if (this.of(task) < least) return 'no'
     return this.uncertaintyOf(task) === undefined ? 'yes' : 'unknown'
   }
@@ -98,16 +98,16 @@ export class Standings {
   }
 
   /**
-   * A whole number. A task that is seen to work outranks an unknown one, unless it is a canary. Then the standing decides, and
+   * A whole number. A task that is seen to work outranks an unknown one, unless it is a canary. Then the tier decides, and
    * among equals a known task is worth more, and then a queue's busy worker.
    */
   readonly worthOf = (task: Task): number => this.worthIf(task, { isKnown: this.uncertaintyOf(task) === undefined })
 
   worthIf(task: Task, { isKnown }: { readonly isKnown: boolean }): number {
     const own = this.of(task)
-    const isPreferred = isKnown && own >= (openCanaryOf(this.service) === undefined ? standing.onTrial : standing.good)
+    const isPreferred = isKnown && own >= (openCanaryOf(this.service) === undefined ? taskTier.onTrial : taskTier.good)
     const work = this.hasLongJob(task) ? 2 : Number(this.#busySinceMs(task) !== undefined)
-    return 6 * (isPreferred ? own + standing.good : own) + 3 * Number(isKnown) + work
+    return 6 * (isPreferred ? own + taskTier.good : own) + 3 * Number(isKnown) + work
   }
 
   /**
@@ -147,12 +147,12 @@ export class Standings {
   #ofVersion(specVersion: number): number | 'new' {
     const { view, service, spec } = this
     const { rollout } = service
-    if (rollout === undefined || hasEnded(rollout) || this.isGood(specVersion)) return standing.good
-    if (!isSameProgram(view, service, spec, specVersion)) return standing.doubtful
-    if (portWaitOf(view, service) !== undefined) return standing.doubtful
-    if (restoresGood(service)) return standing.good
+    if (rollout === undefined || hasEnded(rollout) || this.isGood(specVersion)) return taskTier.good
+    if (!isSameProgram(view, service, spec, specVersion)) return taskTier.doubtful
+    if (portWaitOf(view, service) !== undefined) return taskTier.doubtful
+    if (restoresGood(service)) return taskTier.good
     const hasFailed = rollout.phase === 'paused' && !rollout.isPausedByRequest
-    return hasFailed ? standing.doubtful : 'new'
+    return hasFailed ? taskTier.doubtful : 'new'
   }
 }
 

@@ -1,12 +1,12 @@
-/** Collects the checks whose probes do not reach their tasks, so that the node shows one trouble for each driver. */
+/** Collects the checks whose probes do not reach their tasks, so that the node shows one error for each driver. */
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 
-/** Each change costs a registration and a write to the log. A trouble that passes within this time is not shown. */
+/** Each change costs a registration and a write to the log. An error that passes within this time is not shown. */
 const settleMs = 2_000
 
-export class ProbeTroubles {
-  /** By driver. The first reason stays while the trouble lasts, because reasons may differ with every probe. */
+export class ProbeErrors {
+  /** By driver. The first reason stays while the error lasts, because reasons may differ with every probe. */
   readonly reported = new Map<string, string>()
   readonly #unreached = new Map<object, { readonly driver: string; readonly reason: string }>()
   readonly #clock: Clock

@@ -8,7 +8,7 @@ import { Fleet } from './fleet.js'
 import { checkAllRespond, clientUrl, clientUrlOf, leaderOf, running, since, until } from './observe.js'
 import { playRollouts } from './rollouts.js'
 import { playSilences } from './silences.js'
-import type { DemoCluster, Stage, StoryTimes } from './stage.js'
+import type { DemoCluster, DemoTimes, Stage } from './stage.js'
 import { describeCounts, type RequestCounts, Traffic } from './traffic.js'
 
 export interface Check {
@@ -17,15 +17,15 @@ export interface Check {
   readonly why: string
 }
 
-export interface StoryResult {
+export interface DemoResult {
   readonly checks: readonly Check[]
-  readonly ms: StoryTimes
+  readonly ms: DemoTimes
   readonly requests: RequestCounts
 }
 
 export const stackFile = packageFile('examples', 'web', 'stack.yaml')
 
-/** Thrown by a check that did not hold: the story ends there, after cleaning up. */
+/** Thrown by a check that did not hold: the scenario ends there, after cleaning up. */
 export class CheckFailed extends Error {
   override readonly name = 'CheckFailed'
 }
@@ -57,14 +57,14 @@ export async function deployWeb(cluster: Cluster, { port }: Traffic): Promise<vo
   for (const spec of services) await cluster.services.create({ ...spec, ports: [port] })
 }
 
-/** Plays the story once and checks every step. An abort fails the current step, and cleanup still runs. */
-export async function playStory(
+/** Plays the scenario once and checks every step. An abort fails the current step, and cleanup still runs. */
+export async function playDemoScenario(
   print: (text: string) => void,
   keep: 'keep' | 'remove',
   signal: AbortSignal = new AbortController().signal,
-): Promise<StoryResult> {
+): Promise<DemoResult> {
   const checks: Check[] = []
-  const ms: StoryTimes = {}
+  const ms: DemoTimes = {}
   const interrupted = new Promise<never>((_resolve, reject) => {
     signal.addEventListener('abort', () => reject(signal.reason), { once: true })
   })
