@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { clientUrl, fetchText, until } from '../lib/frontends/cli/demo/observe.js'
+import { clientUrl, fetchText, pollUntil } from '../lib/frontends/cli/demo/observe.js'
 import { type Cluster, connect } from '../lib/index.js'
 import { hpaScaler, lacksTrace, readArrivals, replay, skeinScaler } from '../test/control/orchestrator/autoscale/arrivals.js'
 import { openFleet } from '../test/support/fleet.js'
@@ -50,14 +50,14 @@ async function measureGrowth(cluster: Cluster): Promise<readonly Row[]> {
   try {
     for (let run = 0; run < runs; run++) {
       perSecond = 16
-      await until('two replicas', async () => (await desired()) === 2)
+      await pollUntil('two replicas', async () => (await desired()) === 2)
       // The runs meet the periods of the reports at different points.
       await sleep(2_000 + (1_000 * run) / runs)
       const fromMs = performance.now()
       perSecond *= 3
-      await until('more replicas', async () => (await desired()) > 2)
+      await pollUntil('more replicas', async () => (await desired()) > 2)
       first.push(performance.now() - fromMs)
-      await until('five replicas', async () => (await desired()) === 5)
+      await pollUntil('five replicas', async () => (await desired()) === 5)
       all.push(performance.now() - fromMs)
     }
   } finally {
@@ -89,7 +89,7 @@ async function measureWake(cluster: Cluster): Promise<readonly Row[]> {
   const url = await deploy(cluster, 'sleepy', { min: 0, max: 1 })
   const [woken, own]: [number[], number[]] = [[], []]
   for (let run = 0; run < runs; run++) {
-    await until('no task', async () => (await cluster.tasks.list({ service: 'sleepy' })).items.length === 0)
+    await pollUntil('no task', async () => (await cluster.tasks.list({ service: 'sleepy' })).items.length === 0)
     own.push(await ownStartMs())
     const fromMs = performance.now()
     await fetchText(url)

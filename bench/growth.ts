@@ -15,7 +15,7 @@ import { deferred } from '../lib/base/async/deferred.js'
 import { seededRandom } from '../lib/base/random.js'
 import { systemClock, systemRandom } from '../lib/base/system.js'
 import { tablesOfLog } from '../lib/control/manager/index.js'
-import { SealedMachine } from '../lib/control/manager/replica/sealed-machine.js'
+import { EncryptedMachine } from '../lib/control/manager/replica/encrypted-machine.js'
 import { createPeer } from '../lib/index.js'
 import { ManualClock } from '../lib/lab/testing/manual-clock.js'
 import { KeyStore, LogSealing, RecordSealer } from '../lib/protocol/security/index.js'
@@ -78,7 +78,7 @@ async function fill(dir: string): Promise<void> {
   const meta = { index: last.index, term: last.term, confState }
   const [log, sealer] = [new LogSealing(sealing), new RecordSealer('snapshots', sealing)]
   const machine = { snapshot: () => snapshotChunks(tables) } as unknown as StateMachine
-  await disk.saveSnapshot(meta, new SealedMachine(machine, log, sealer).snapshot())
+  await disk.saveSnapshot(meta, new EncryptedMachine(machine, log, sealer).snapshot())
   await disk.append([{ snapshot: { kind: 'taken', ...meta }, hardState: { ...hardState, commit: last.index } }])
   for (let at = keys - behindSnapshot; at < keys; at += perWrite) {
     const more = Array.from({ length: perWrite }, (_, i) => {

@@ -3,10 +3,10 @@ import type { ErrorCode, ErrorDetail } from './errors.js'
 import { retryClassOfCode } from './retry.js'
 
 /** `yes` and `same id` are the codes of `retry.ts`. With `later`, the blocker usually passes, but takes longer than a call. */
-export type Advice = 'yes' | 'same id' | 'later' | 'no'
+export type RetryAdvice = 'yes' | 'same id' | 'later' | 'no'
 
 type Overloaded = 'ERR_SKEIN_PRECONDITION' | 'ERR_SKEIN_PORT_IN_USE' | 'ERR_SKEIN_OTHER_CLUSTER' | 'ERR_SKEIN_CONF_CHANGE'
-type Reasons<Code extends Overloaded> = Record<NonNullable<ErrorDetail[Code]['reason']>, readonly [Advice, meaning: string]>
+type Reasons<Code extends Overloaded> = Record<NonNullable<ErrorDetail[Code]['reason']>, readonly [RetryAdvice, meaning: string]>
 
 export const reasonsByCode: { readonly [Code in Overloaded]: Reasons<Code> } = {
   ERR_SKEIN_PRECONDITION: {
@@ -79,7 +79,7 @@ export const reasonsByCode: { readonly [Code in Overloaded]: Reasons<Code> } = {
 
 const passing: readonly ErrorCode[] = ['ERR_SKEIN_SESSION_INVALID', 'ERR_SKEIN_LEASE_LOST']
 
-export function adviceOf(code: ErrorCode): Advice | 'by reason' {
+export function adviceOf(code: ErrorCode): RetryAdvice | 'by reason' {
   const retryClass = retryClassOfCode(code)
   if (retryClass !== undefined) return retryClass === 'unknown' ? 'same id' : 'yes'
   if (code in reasonsByCode) return 'by reason'

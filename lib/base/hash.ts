@@ -6,7 +6,7 @@ export function hashText(text: string, seed = 0x811c9dc5): number {
 }
 
 /** The finaliser of MurmurHash3. Each input bit flips about half of the output bits. */
-export function mix(value: number): number {
+export function mixBits(value: number): number {
   let hash = value
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)

@@ -2,9 +2,9 @@ import { inspect } from 'node:util'
 import createDebug from 'debug'
 import { isError, messageOf } from './errors.js'
 import type { Logger } from './logger.js'
+import { escapeControls } from './text/escape-controls.js'
 import { LineLimit } from './text/line-limit.js'
-import { visible } from './text/visible.js'
-import { real } from './timers.js'
+import { realTimers } from './timers.js'
 import { dismissPromise, warnProcess } from './user-code.js'
 
 /** Everything goes to `DEBUG=skein:*`; nothing is printed unless asked for. */
@@ -12,7 +12,7 @@ export function debugLogger(): Logger {
   const to = (level: string) => {
     const print = createDebug(`skein:${level}`)
     return (o: object, msg: string): void => {
-      if (print.enabled) print('%s %o', visible(msg), o)
+      if (print.enabled) print('%s %o', escapeControls(msg), o)
     }
   }
   return { debug: to('debug'), info: to('info'), warn: to('warn'), error: to('error') }
@@ -43,7 +43,7 @@ function toStderr(text: string): void {
     if (--unwritten === 0) stderr.off('error', ignore)
   }
   // The stream emits its error just after the callback.
-  stderr.write(text, () => real.setImmediate(done))
+  stderr.write(text, () => realTimers.setImmediate(done))
 }
 
 /** One line: the message, the fields that it lacks in brackets, and then the cause. Numbers are left to the message. */
@@ -55,7 +55,7 @@ export function logLine(o: object, msg: string): string {
   const isCause = ({ name }: { readonly name: string }): boolean => name === 'error' || name === 'why'
   const details = fields.filter((field) => !isCause(field)).map(({ name, text }) => `${name} ${text}`)
   const head = details.length === 0 ? msg : `${msg} (${details.join(', ')})`
-  return visible(
+  return escapeControls(
     [head, ...fields.filter(isCause).map(({ text }) => text)]
       .join(': ')
       .replace(/\s+/g, (gap) => (gap.includes('\n') ? ' ' : gap)),
@@ -77,7 +77,7 @@ export function isLogger(value: unknown): boolean {
 }
 
 /** Wraps the app's logger so that it can neither throw nor reject. Only the first failure is reported. */
-export function guarded(logger: Logger): Logger {
+export function safeLogger(logger: Logger): Logger {
   let isReported = false
   const to =
     (level: keyof Logger) =>

@@ -13,20 +13,20 @@ export function seededRandom(seed: number): Random {
 }
 
 /** A whole number in [0, bound). */
-export function below(random: Random, bound: number): number {
+export function randomBelow(random: Random, bound: number): number {
   return Math.floor(random() * bound)
 }
 
 /** One of the items; undefined only when there are none. */
 export function pick<T>(random: Random, items: readonly T[]): T | undefined {
-  return items[below(random, items.length)]
+  return items[randomBelow(random, items.length)]
 }
 
 /** A shuffled copy (Fisher–Yates). */
 export function shuffle<T>(random: Random, items: readonly T[]): T[] {
   const copy = [...items]
   for (let last = copy.length - 1; last > 0; last--) {
-    const other = below(random, last + 1)
+    const other = randomBelow(random, last + 1)
     ;[copy[last], copy[other]] = [copy[other] as T, copy[last] as T]
   }
   return copy

@@ -3,23 +3,23 @@ import { randomFillSync } from 'node:crypto'
 import { lookup } from 'node:dns/promises'
 import type { Clock } from './clock.js'
 import type { Random } from './random.js'
-import { real } from './timers.js'
+import { realTimers } from './timers.js'
 
 export const systemClock: Clock = {
   // Avoids `performance`, because loading that module adds a millisecond to every process start.
   now() {
-    const [seconds, nanoseconds] = real.hrtime()
+    const [seconds, nanoseconds] = realTimers.hrtime()
     return seconds * 1000 + nanoseconds / 1e6
   },
-  wallMs: () => real.Date.now(),
+  wallMs: () => realTimers.Date.now(),
   after(delayMs, callback) {
     // The time left until a deadline can be negative, which makes Node print a warning.
-    const timer = real.setTimeout(callback, Math.max(0, delayMs))
-    return () => real.clearTimeout(timer)
+    const timer = realTimers.setTimeout(callback, Math.max(0, delayMs))
+    return () => realTimers.clearTimeout(timer)
   },
   every(periodMs, callback) {
-    const timer = real.setInterval(callback, periodMs)
-    return () => real.clearInterval(timer)
+    const timer = realTimers.setInterval(callback, periodMs)
+    return () => realTimers.clearInterval(timer)
   },
 }
 

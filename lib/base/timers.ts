@@ -31,16 +31,16 @@ function capture() {
   }
 }
 
-export const real = capture()
+export const realTimers = capture()
 
 /** The fakes of node:test, and the legacy fakes of Jest, hide their originals. */
 function hasFakes(): boolean {
-  return Object.values<Fake>(real).some((each) => each.name.startsWith('bound #') || each.isMock || each._isMockFunction)
+  return Object.values<Fake>(realTimers).some((each) => each.name.startsWith('bound #') || each.isMock || each._isMockFunction)
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if skein has never seen the real timers */
 export function requireRealTimers(): void {
-  if (hasFakes()) Object.assign(real, capture())
+  if (hasFakes()) Object.assign(realTimers, capture())
   if (!hasFakes()) return
   const message =
     'fake timers were on when skein was imported, and hide the real ones; import skein first, and enable them afterwards'
@@ -49,7 +49,7 @@ export function requireRealTimers(): void {
 
 /** As that of `node:timers/promises`. */
 export function setImmediate(): Promise<void> {
-  return new Promise((resolve) => real.setImmediate(resolve))
+  return new Promise((resolve) => realTimers.setImmediate(resolve))
 }
 
 const resolved = Promise.resolve()

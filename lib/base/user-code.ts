@@ -23,7 +23,7 @@ const warningLimits = new Map<string, LineLimit>()
  * Calls a listener and does not wait for it. A rejection becomes a process warning.
  * @throws what the listener throws, because programs may cancel a call that way
  */
-export function notify<Args extends unknown[]>(
+export function notifyListener<Args extends unknown[]>(
   name: string,
   listener: ((...args: Args) => unknown) | undefined,
   ...args: Args
@@ -32,14 +32,14 @@ export function notify<Args extends unknown[]>(
   if (isThenable(returned)) dismissPromise(returned, (error) => warnOfFailure(name, error))
 }
 
-/** As `notify`, where there is no call to cancel: a throw becomes a warning too. */
+/** As `notifyListener`, where there is no call to cancel: a throw becomes a warning too. */
 export function notifySafely<Args extends unknown[]>(
   name: string,
   listener: ((...args: Args) => unknown) | undefined,
   ...args: Args
 ): void {
   try {
-    notify(name, listener, ...args)
+    notifyListener(name, listener, ...args)
   } catch (error) {
     warnOfFailure(name, error)
   }
@@ -61,7 +61,7 @@ export function tryCallback<T>(name: string, callback: () => T): T | undefined {
  * Calls a function that may be async or plain, and resolves with its result. A throw becomes a rejection.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for a generator function, whose body would never run
  */
-export async function invoke<T>(name: string, call: () => T | PromiseLike<T>): Promise<T> {
+export async function invokeCallback<T>(name: string, call: () => T | PromiseLike<T>): Promise<T> {
   return await rejectGenerator(name, call())
 }
 

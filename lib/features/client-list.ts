@@ -1,11 +1,11 @@
 /** The features' side of a client. This list loads with the package, so a `client.ts` keeps heavy code behind `import()`. */
 
 import type { ClientDeps } from '../control/client/calls.js'
-import type { CoreNeeds } from '../control/client/index.js'
+import type { CoreClientHooks } from '../control/client/index.js'
 import { backupClient } from './backup/client.js'
 import { blobsClient } from './blobs/client.js'
 import { cacheClient } from './cache/client.js'
-import { type Coordinated, coordinationClient } from './coordination/client.js'
+import { coordinationClient, type WithCoordinator } from './coordination/client.js'
 import { imagesClient } from './images/client.js'
 import { kvClient } from './kv/client.js'
 import { machinesClient } from './machines/client.js'
@@ -21,7 +21,7 @@ import { volumesClient } from './volumes/client.js'
 import { evacuate } from './volumes/transfers.js'
 
 /** The members of `Cluster` that features supply. */
-export function featureMembers(deps: ClientDeps & Coordinated & MachineHandleDeps) {
+export function featureMembers(deps: ClientDeps & WithCoordinator & MachineHandleDeps) {
   return {
     ...coordinationClient(deps),
     ...kvClient(deps),
@@ -41,4 +41,4 @@ export function featureMembers(deps: ClientDeps & Coordinated & MachineHandleDep
   }
 }
 
-export const coreNeeds: CoreNeeds = { loadFiles: () => import('./blobs/spec-files.js'), evacuate }
+export const coreNeeds: CoreClientHooks = { loadFiles: () => import('./blobs/spec-files.js'), evacuate }

@@ -27,7 +27,7 @@ import type { UsageSources } from './usage/usage-watch.js'
 import { volumesManager } from './volumes/manager.js'
 
 /** What the features need of their peer. */
-export interface ManagerSupplies {
+export interface ManagerFeatureDeps {
   readonly acme: AcmeOptions | undefined
   readonly callBlobStore: BlobStoreCaller
   readonly fetchPeerReport: PeerReportFetcher
@@ -40,8 +40,8 @@ export interface ManagerSupplies {
 export type FullManager = Manager<ReturnType<typeof managerFeatures>['offers']>
 
 /** A feature may use what the features before it offer. */
-export function managerFeatures(deps: FeatureDeps, supplies: ManagerSupplies) {
-  return featureList(deps, supplies)
+export function managerFeatures(deps: FeatureDeps, featureDeps: ManagerFeatureDeps) {
+  return featureList(deps, featureDeps)
     .add(coordinationManager)
     .add(kvManager)
     .add(topicsManager)

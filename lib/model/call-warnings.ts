@@ -1,6 +1,6 @@
 /** Delivers warnings to a call's `onWarning`. */
 import { copyInput } from '../base/copy.js'
-import { notify, notifySafely } from '../base/user-code.js'
+import { notifyListener, notifySafely } from '../base/user-code.js'
 import { checkWarningListener } from './options.js'
 import type { WarningCode, WarningListener, WarningOptions } from './warning.js'
 
@@ -20,7 +20,7 @@ interface WarnedResult {
 
 /** For the calls that a listener can cancel by throwing. */
 export function warnerOf(o: WarningOptions | undefined, code: WarningCode): (text: string) => void {
-  return (text) => notify('onWarning', o?.onWarning, text, { code })
+  return (text) => notifyListener('onWarning', o?.onWarning, text, { code })
 }
 
 /** Passes on the warnings in a result. Never throws, because the call has succeeded. */

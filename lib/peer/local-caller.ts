@@ -1,5 +1,5 @@
 import { anySignal } from '../base/async/any-signal.js'
-import { Rounds } from '../base/async/rounds.js'
+import { SharedIntervals } from '../base/async/shared-intervals.js'
 import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
@@ -54,11 +54,11 @@ export function inNameOf(node: () => string, caller: ControlCaller): ControlCall
  */
 export class OwnCaller implements ControlCaller {
   readonly #deps: OwnCallerDeps
-  readonly #checks: Rounds
+  readonly #checks: SharedIntervals
 
   constructor(deps: OwnCallerDeps) {
     this.#deps = deps
-    this.#checks = new Rounds(deps.clock, checkIntervalMs)
+    this.#checks = new SharedIntervals(deps.clock, checkIntervalMs)
   }
 
   get stopping(): AbortSignal {

@@ -4,7 +4,7 @@ import { abortable } from '../base/async/abort.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import type { Logger } from '../base/logger.js'
-import { guarded, invalidLoggerMessage, isLogger, stderrLogger } from '../base/loggers.js'
+import { invalidLoggerMessage, isLogger, safeLogger, stderrLogger } from '../base/loggers.js'
 import type { Random } from '../base/random.js'
 import { checkMachines } from '../features/machines/index.js'
 import { type DashboardOptions, dashboardKeysMessage, dashboardOptionsSchema } from '../model/dashboard-options.js'
@@ -318,7 +318,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     machines: checkMachines(options.machines === undefined ? {} : options.machines),
     keepTasks: options.keepTasks === true && dir !== undefined,
     logs: { keepMs: options.logs?.keepMs ?? 7 * 24 * 3_600_000, bytesMax: options.logs?.bytesMax ?? 100 * 1024 ** 2 },
-    logger: options.logger === undefined ? stderrLogger() : guarded(options.logger),
+    logger: options.logger === undefined ? stderrLogger() : safeLogger(options.logger),
     dashboard: options.dashboard,
     monitoring: options.monitoring,
     signal: options.signal,

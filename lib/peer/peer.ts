@@ -8,9 +8,9 @@ import { requireRealTimers } from '../base/timers.js'
 import { withCopiedResults } from '../control/client/boundary.js'
 import { callsOver } from '../control/client/calls.js'
 import { LinkCaller } from '../control/client/connection/link-caller.js'
-import { ManagerChoice, managersOf } from '../control/client/connection/manager-choice.js'
+import { ManagerSelector, managersOf } from '../control/client/connection/manager-selector.js'
 import { nodesOver } from '../control/client/nodes.js'
-import { Admission } from '../control/manager/api/admission.js'
+import { CallAdmission } from '../control/manager/api/admission.js'
 import { ApiGate } from '../control/manager/api/gate.js'
 import { evacuate } from '../features/volumes/transfers.js'
 import type { NodeRole } from '../model/nodes/node.js'
@@ -133,7 +133,7 @@ class RunningPeer extends ClusterMembers implements Peer {
   readonly #gate: ApiGate
   /** Makes the calls of this process, through the API gate. */
   readonly #caller: ControlCaller
-  readonly #choice = new ManagerChoice(
+  readonly #choice = new ManagerSelector(
     managersOf({
       self: () => this.id,
       random: systemRandom,
@@ -171,7 +171,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     const self = () => ({ id: this.id, name: this.name })
     const relay = withOwnLogs({ clock, relay: linked, choice, stopping, self, agent: () => this.#state.agent })
     const own = new OwnCaller({ clock, manager: () => this.#state.usableManager, relay, stopping })
-    this.#gate = new ApiGate({ server: () => this.#state.manager?.control, relay, own, admission: new Admission(clock) })
+    this.#gate = new ApiGate({ server: () => this.#state.manager?.control, relay, own, admission: new CallAdmission(clock) })
     this.#caller = this.#gate.callerAs(() => ({ node: this.id, role: this.#state.usableManager ? 'manager' : this.role }))
     const deps: ApiDeps = {
       caller: withCopiedResults(this.#caller),

@@ -137,7 +137,7 @@ const impure = [
   'features/backup/leader/script-risks',
   'features/stacks/compose/readings/',
   'frontends/servers/node-check',
-  'frontends/servers/parcel',
+  'frontends/servers/tarball',
   'cluster/',
   'docs',
   'runtime/drivers/',

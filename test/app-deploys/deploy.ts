@@ -1,6 +1,6 @@
 /** Plays one deploy, and then an operator who does what the logs say. The outcome is what that operator had to do. */
 import assert from 'node:assert/strict'
-import { below } from '../../lib/base/random.js'
+import { randomBelow } from '../../lib/base/random.js'
 import { resignLevel } from '../../lib/control/manager/members/own-vote.js'
 import { Instance, type Options } from './instance.js'
 import { type Outcome, type Pattern, type Setup, variantOf } from './patterns.js'
@@ -85,7 +85,7 @@ export class Deploy {
   }
 
   #start(options: Options, disk = this.sim.newDisk(this.setup === 'No disks')): Instance {
-    this.sim.pass(below(this.sim.random, 300))
+    this.sim.pass(randomBelow(this.sim.random, 300))
     const instance = new Instance(this.sim, disk, { ...options, isClient: this.setup === 'Clients' })
     this.wanted = [...this.wanted, instance]
     return instance
@@ -105,10 +105,10 @@ export class Deploy {
   #planFaults(): number {
     const { sim } = this
     for (let count = 0; count < 3; count++) {
-      sim.after(below(sim.random, 10_000), () => {
+      sim.after(randomBelow(sim.random, 10_000), () => {
         const victim = sim.oneOf<Instance | undefined>(...sim.instances.filter(({ isUp, network }) => isUp && network < 4))
         if (victim === undefined) return
-        const [{ network }, durationMs] = [victim, below(sim.random, 6_000)]
+        const [{ network }, durationMs] = [victim, randomBelow(sim.random, 6_000)]
         if (sim.oneOf(true, false)) victim.pausedUntilMs = sim.now + durationMs
         else victim.network = 4
         sim.after(durationMs, () => (victim.network = network))

@@ -1,5 +1,5 @@
 /** The simulated platform: time, the network, DNS and disks. */
-import { below, type Random, seededRandom } from '../../lib/base/random.js'
+import { type Random, randomBelow, seededRandom } from '../../lib/base/random.js'
 import { EventQueue } from '../../lib/lab/sim/event-queue.js'
 import type { FoundingMemory } from '../../lib/peer/founding/paxos.js'
 import type { MemoryStorage } from '../../lib/raft/core/index.js'
@@ -45,7 +45,7 @@ export class PlatformSimulation {
   }
 
   oneOf<T>(...choices: T[]): T {
-    return choices[below(this.random, choices.length)] as T
+    return choices[randomBelow(this.random, choices.length)] as T
   }
 
   newDisk(isEphemeral: boolean): Disk {

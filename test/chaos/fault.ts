@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { below, type Random, shuffle } from '../../lib/base/random.js'
+import { type Random, randomBelow, shuffle } from '../../lib/base/random.js'
 import type { Machine, Machines } from './machines.js'
 
 /** What a fault needs of the run. */
@@ -77,7 +77,7 @@ export async function find({ count, isLeader, order }: Who, { machines, leader }
 }
 
 export function between(random: Random, fromMs: number, toMs: number): number {
-  return fromMs + below(random, toMs - fromMs)
+  return fromMs + randomBelow(random, toMs - fromMs)
 }
 
 /** Waits for `ms` or until the signal aborts. Never rejects, so the caller still undoes its fault. */

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { below, pick, type Random } from '../../lib/base/random.js'
+import { pick, type Random, randomBelow } from '../../lib/base/random.js'
 import type { Cluster } from '../../lib/index.js'
 import type { Operation, Value } from '../../lib/lab/sim/linearizability/index.js'
 
@@ -54,7 +54,7 @@ export class Client {
       if (chance < 0.4) await this.get(key)
       else if (chance < 0.7) await this.put(key)
       else await this.#cas(key)
-      await sleep(below(random, thoughtMs))
+      await sleep(randomBelow(random, thoughtMs))
     }
   }
 

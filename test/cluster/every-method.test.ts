@@ -4,11 +4,11 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { inspect } from 'node:util'
 import t from 'tap'
-import { limited } from '../../lib/base/async/limited.js'
+import { limitConcurrency } from '../../lib/base/async/limit-concurrency.js'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { ClientLinks } from '../../lib/control/client/connection/client-links.js'
 import { LinkCaller } from '../../lib/control/client/connection/link-caller.js'
-import { ManagerChoice } from '../../lib/control/client/connection/manager-choice.js'
+import { ManagerSelector } from '../../lib/control/client/connection/manager-selector.js'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { type Change, type Cluster, connect, inlineDriver, type KeyRole } from '../../lib/index.js'
 import { keyRoles } from '../../lib/model/tenants/access-key.js'
@@ -85,7 +85,12 @@ async function callerOf(key: string): Promise<LinkCaller> {
   const links = new ClientLinks({ clock: systemClock }, key)
   t.teardown(() => links.stop())
   await links.open(undefined)
-  return new LinkCaller({ clock: systemClock, random: systemRandom, choice: new ManagerChoice(links), stopping: links.stopping })
+  return new LinkCaller({
+    clock: systemClock,
+    random: systemRandom,
+    choice: new ManagerSelector(links),
+    stopping: links.stopping,
+  })
 }
 
 const tenants = await Promise.all(
@@ -197,7 +202,7 @@ t.test('each role may call exactly its methods, and learns and changes nothing o
     ])
   }
   // All calls at once would use up each other's deadlines on a busy machine.
-  const limit = limited(32)
+  const limit = limitConcurrency(32)
   const tryAll = (methods: readonly AnyMethod[]) =>
     Promise.all(methods.flatMap((method) => tenants.map((tenant) => limit(() => tryMethod(method, tenant)))))
   const writes = methodNames.filter((method) => traitsOf(method).effect === 'write')

@@ -3,9 +3,9 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
-import { below, seededRandom } from '../../lib/base/random.js'
+import { randomBelow, seededRandom } from '../../lib/base/random.js'
 import { systemClock } from '../../lib/base/system.js'
-import { Seeds } from '../../lib/control/client/connection/seeds.js'
+import { SeedResolver } from '../../lib/control/client/connection/seeds.js'
 import { connect, createPeer, makeFoundingToken, type Peer, type PeerOptions } from '../../lib/index.js'
 import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { Bootstrap, type FoundingToken } from '../../lib/peer/founding/bootstrap.js'
@@ -146,7 +146,7 @@ t.test(
       token: parsed.token as FoundingToken,
       expect: 3,
       self: { ...self, publicKey: (await makeKeyPair()).publicKey },
-      seeds: new Seeds(parsed.addresses, async (host) => [host], systemClock),
+      seeds: new SeedResolver(parsed.addresses, async (host) => [host], systemClock),
       memory: undefined,
       save: async () => undefined,
       clock: systemClock,
@@ -269,7 +269,7 @@ t.test('processes killed at any moment of founding come back as one cluster', { 
     let processes = ports.map((_, at) => start(at))
     for (let kill = 0; kill < 5; kill++) {
       await new Promise((resolve) => setTimeout(resolve, 150 + random() * 700)) // the moment that is tested
-      const at = below(random, 3)
+      const at = randomBelow(random, 3)
       const victim = processes[at]?.child
       victim?.kill('SIGKILL')
       await (victim?.exitCode === null && victim.signalCode === null ? once(victim, 'exit') : undefined)

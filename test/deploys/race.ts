@@ -2,7 +2,7 @@
 import { deepStrictEqual, ok } from 'node:assert'
 import { deferred } from '../../lib/base/async/deferred.js'
 import { SkeinError } from '../../lib/base/errors.js'
-import { below } from '../../lib/base/random.js'
+import { randomBelow } from '../../lib/base/random.js'
 import { isOvertaken } from '../../lib/features/stacks/run/place-in-line.js'
 import { traitsOf } from '../../lib/protocol/contract/control.js'
 import { tagOf } from '../drill/simulated/programs.js'
@@ -27,7 +27,7 @@ export async function race(seed: number): Promise<readonly Ending[]> {
     const { random } = site.time
     await site.client().stacks.deploy(fileOf(initial))
     let versions = initial
-    for (let left = 2 + below(random, 2); left > 0; left--) {
+    for (let left = 2 + randomBelow(random, 2); left > 0; left--) {
       versions = random() < 0.2 ? initial : changed(site, versions)
       const { begun, ended } = start(site, `deploy ${endings.length + 1}`, versions, {
         isLast: left === 1,
@@ -50,11 +50,11 @@ export async function race(seed: number): Promise<readonly Ending[]> {
 }
 
 function changed({ time: { random } }: DeploySite, was: Versions): Versions {
-  const db = random() < 0.4 ? `db${below(random, 2)}` : (Object.keys(was).find((name) => name.startsWith('db')) as string)
+  const db = random() < 0.4 ? `db${randomBelow(random, 2)}` : (Object.keys(was).find((name) => name.startsWith('db')) as string)
   const names = ['web', db, ...(random() < 0.5 ? ['mailer'] : []), ...(random() < 0.35 ? ['built'] : [])]
   const versionOf = (name: string): string => {
     if (was[name] !== 'bad' && random() < 0.6) return was[name] ?? 'v0'
-    return random() < 0.2 ? 'bad' : `v${below(random, 3)}`
+    return random() < 0.2 ? 'bad' : `v${randomBelow(random, 3)}`
   }
   return Object.fromEntries(names.map((name) => [name, versionOf(name)]))
 }
@@ -64,7 +64,7 @@ function start(site: DeploySite, name: string, versions: Versions, { isLast, con
   const { random } = site.time
   const [begun, killed] = [deferred(), deferred<Ending>()]
   const o = { prune: isLast || random() < 0.7, wait: isLast || random() < 0.85 }
-  let writesLeft = !isLast && random() < 0.3 ? 2 + below(random, 8) : Infinity
+  let writesLeft = !isLast && random() < 0.3 ? 2 + randomBelow(random, 8) : Infinity
   const { stacks } = site.client(
     async (method) => {
       const isWrite = traitsOf(method).effect === 'write'

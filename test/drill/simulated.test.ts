@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
-import { Engines } from '../../lib/control/manager/engines/engines.js'
+import { NodeEngines } from '../../lib/control/manager/engines/engines.js'
 import { ControlServer } from '../../lib/control/manager/index.js'
 import { ProblemCollector } from '../../lib/features/problems/collector.js'
 import type { Admission } from '../../lib/model/data/volume.js'
@@ -91,10 +91,10 @@ t.test('a leader that admits any data breaks the promise of data, and the year s
 })
 
 t.test('a leader that skips the last pass of a move breaks the promise of data', async (t) => {
-  const { call: request } = Engines.prototype
-  t.teardown(() => Object.assign(Engines.prototype, { call: request }))
+  const { call: request } = NodeEngines.prototype
+  t.teardown(() => Object.assign(NodeEngines.prototype, { call: request }))
   let passes = 0
-  Engines.prototype.call = async function (this: Engines, ...call: Parameters<typeof request>) {
+  NodeEngines.prototype.call = async function (this: NodeEngines, ...call: Parameters<typeof request>) {
     if (call[1] === 'startPass' && ++passes > 1) return null
     return call[1] === 'readPass' && passes > 1
       ? { doneBytes: 0, totalBytes: 0, changedBytes: 0 }

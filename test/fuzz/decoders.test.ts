@@ -3,8 +3,8 @@
 
 import t, { type Test } from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
-import { below, pick, type Random, seededRandom } from '../../lib/base/random.js'
-import { Assembler, decode, type Reader, read, readFrame } from '../../lib/base/wire/index.js'
+import { pick, type Random, randomBelow, seededRandom } from '../../lib/base/random.js'
+import { decode, FrameAssembler, type Reader, read, readFrame } from '../../lib/base/wire/index.js'
 import { decodeGossip, rowMaxBytes } from '../../lib/overlay/gossip/messages.js'
 import { decodePacket, encodePacket } from '../../lib/overlay/swim/index.js'
 import { Handshake } from '../../lib/overlay/transport/handshake.js'
@@ -79,7 +79,7 @@ function bytesOf(list: readonly Uint8Array[]): (random: Random) => Uint8Array {
 function packedOf(list: readonly Uint8Array[], headBytes = 0): (random: Random) => Uint8Array {
   return (random) => {
     const bytes = pick(random, list) as Uint8Array
-    if (below(random, 2) === 0) return mutateBytes(bytes, random, list)
+    if (randomBelow(random, 2) === 0) return mutateBytes(bytes, random, list)
     return Buffer.concat([bytes.subarray(0, headBytes), mutateValue(bytes.subarray(headBytes), random)])
   }
 }
@@ -119,7 +119,7 @@ t.test('a raft peer steps, drops or refuses whatever well-formed messages say', 
     spoil: (random) => {
       const message = { ...(pick(random, corpus.raftMessages) as Message) } as Record<string, unknown>
       const edits = [1, 2, 5, 6, 40, 2 ** 31, 2 ** 33, 2 ** 48, 2 ** 53 - 1, 0]
-      for (let times = below(random, 3); times >= 0; times--) {
+      for (let times = randomBelow(random, 3); times >= 0; times--) {
         const field = pick(random, [
           'term',
           'logTerm',
@@ -132,14 +132,14 @@ t.test('a raft peer steps, drops or refuses whatever well-formed messages say', 
           'reject',
         ]) as string
         if (field === 'type') message[field] = pick(random, corpus.messageTypes)
-        else if (field === 'reject') message[field] = below(random, 2) === 0
-        else if (field === 'from') message[field] = 1 + below(random, 5)
+        else if (field === 'reject') message[field] = randomBelow(random, 2) === 0
+        else if (field === 'from') message[field] = 1 + randomBelow(random, 5)
         else message[field] = pick(random, edits)
       }
       return encodeFrame(corpus.head, [message as unknown as Message])
     },
     use: (input, random) => {
-      const at = below(random, nodes.length)
+      const at = randomBelow(random, nodes.length)
       const { node, inbox } = nodes[at] as (typeof nodes)[number]
       const messages = decodeFrame(corpus.head, input)
       const before = inbox.messagesDropped
@@ -149,7 +149,7 @@ t.test('a raft peer steps, drops or refuses whatever well-formed messages say', 
       settle(node)
       node.tick()
       // Replace the node regularly, before mutated terms push it so far ahead that it ignores other messages.
-      if (below(random, 5) === 0) nodes[at] = makeNode({ leads: at === 1 })
+      if (randomBelow(random, 5) === 0) nodes[at] = makeNode({ leads: at === 1 })
     },
   })
   t.ok(taken.stepped > 1_000 && taken.dropped > 1_000, `${taken.stepped} stepped, ${taken.dropped} dropped`)
@@ -204,9 +204,9 @@ t.test('frames of links, put together to messages', (t) =>
     codes: [badMessage],
     spoil: bytesOf(corpus.wireFrames.map((frame) => frame.subarray(0, 200))),
     use: (input, random) => {
-      const assembler = new Assembler()
+      const assembler = new FrameAssembler()
       const frame = readFrame(input)
-      for (let times = below(random, 4); times >= 0; times--) assembler.add(frame)
+      for (let times = randomBelow(random, 4); times >= 0; times--) assembler.add(frame)
     },
   }),
 )
@@ -250,9 +250,9 @@ t.test('a bad message fails the handshake without throwing', async (t) => {
       inputs++
       const machine = new Handshake(side, corpus.handshakeSelf(side))
       machine.start()
-      const bad = below(random, heard.length)
+      const bad = randomBelow(random, heard.length)
       for (const [at, message] of heard.entries()) {
-        const isPacked = at > 0 && below(random, 2) === 0
+        const isPacked = at > 0 && randomBelow(random, 2) === 0
         const spoilt = at !== bad ? message : isPacked ? mutateValue(message, random) : mutateBytes(message, random, heard)
         const { outcome } = machine.receive(spoilt)
         if (outcome === undefined) continue
@@ -283,10 +283,10 @@ t.test('snapshots of the store, whole and cut anywhere', (t) =>
     spoil: (random) => {
       const intact = Buffer.from(pick(random, corpus.storeSnapshots) as Uint8Array)
       // Damage to the strings and blobs at the end of a row is often harmless, so those inputs still decode.
-      if (below(random, 10) > 0) return mutateBytes(intact, random, corpus.storeSnapshots)
+      if (randomBelow(random, 10) > 0) return mutateBytes(intact, random, corpus.storeSnapshots)
       return intact
     },
-    use: (input, random) => tablesFromChunks(cut(input, below(random, input.length + 1))),
+    use: (input, random) => tablesFromChunks(cut(input, randomBelow(random, input.length + 1))),
   }),
 )
 
@@ -303,7 +303,7 @@ t.test('join strings and tokens', (t) => {
     spoil: bytesOf(texts),
     use: (input, random) => {
       const text = Buffer.from(input).toString()
-      return below(random, 4) === 0 ? parseToken(text.slice(8)) : parseJoinString(text)
+      return randomBelow(random, 4) === 0 ? parseToken(text.slice(8)) : parseJoinString(text)
     },
   })
 })
@@ -324,7 +324,7 @@ t.test('records of the log and heads of snapshots, behind a checksum that fits',
     times: 8_000,
     codes: [badMessage],
     spoil: packedOf([...bodies, ...metas]),
-    use: (input, random) => (below(random, 3) === 0 ? decodeSnapshotMeta(input) : decodeRecordBody(input)),
+    use: (input, random) => (randomBelow(random, 3) === 0 ? decodeSnapshotMeta(input) : decodeRecordBody(input)),
   })
 })
 
@@ -358,7 +358,7 @@ t.test('raft directories: opened with a prefix of what they held, or refused wit
     times: 4_000,
     codes: ['ERR_SKEIN_CORRUPT', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_DIR_UNUSABLE'],
     spoil: (random) => {
-      spoiltName = pick(random, below(random, 4) === 0 ? names : log) as string
+      spoiltName = pick(random, randomBelow(random, 4) === 0 ? names : log) as string
       return mutateBytes(files.get(spoiltName) as Uint8Array, random, intact)
     },
     use: async (input) => {

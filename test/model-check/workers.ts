@@ -1,5 +1,5 @@
 /** Models what workers report, and when. A `hangs` program never gets healthy, and a `crashes` program exits 3 s after it does. */
-import type { Silence } from '../../lib/control/orchestrator/index.js'
+import type { NodeSilence } from '../../lib/control/orchestrator/index.js'
 import { inheritedMs, noGaps, type Reports } from '../../lib/model/tasks/reports.js'
 import { isMeantToRun, type Task, type TaskState, taskId } from '../../lib/model/tasks/task.js'
 import { migrationId, type State } from './state.js'
@@ -39,7 +39,7 @@ export function report(s: State, task: Task, state: TaskState): void {
 }
 
 /** What the leader knows of its nodes. A new leader knows no gaps, and assumes old reports. */
-export function silenceOf(s: State): Silence {
+export function silenceOf(s: State): NodeSilence {
   const { nowMs, environment } = s
   const isNew = environment.electedAtMs !== undefined
   const assumedUntilMs = (environment.electedAtMs ?? 0) - inheritedMs

@@ -1,5 +1,5 @@
 /** Lists the pairs, and draws samples and triples. */
-import { mix } from '../../lib/base/hash.js'
+import { mixBits } from '../../lib/base/hash.js'
 import { pick, seededRandom } from '../../lib/base/random.js'
 import { appliesTo, type Case, seedOf } from './case.js'
 import { faultNames, operationNames, type StepName } from './operations/index.js'
@@ -20,7 +20,7 @@ export function allPairs(): readonly Case[] {
 /** A fixed order without a pattern. A new operation leaves the order of the other cases as it is. */
 export function mixed(cases: readonly Case[]): readonly Case[] {
   return cases
-    .map((each) => ({ each, rank: mix(seedOf(each)) }))
+    .map((each) => ({ each, rank: mixBits(seedOf(each)) }))
     .sort((a, b) => a.rank - b.rank)
     .map(({ each }) => each)
 }

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import t from 'tap'
-import { guarded } from '../../lib/base/loggers.js'
+import { safeLogger } from '../../lib/base/loggers.js'
 import { AppEvents } from '../../lib/peer/app-events.js'
 
 t.test('an exception in a listener becomes a process warning with its stack', async (t) => {
@@ -17,7 +17,7 @@ t.test('an exception in a listener becomes a process warning with its stack', as
 
 t.test('a throwing logger causes one warning, and other lines are still logged', async (t) => {
   const lines: string[] = []
-  const logger = guarded({
+  const logger = safeLogger({
     debug: () => {
       throw new Error('disk full')
     },

@@ -16,7 +16,7 @@ export const foreignText = {
   // File signatures, and values that only look like messages.
   formats: {
     'control/client/waiting/goals.ts': 1,
-    'features/backup/head.ts': 2,
+    'features/backup/header.ts': 2,
     'features/backup/off-site/manifest.ts': 2,
     'features/stacks/storage-warnings.ts': 1,
     'frontends/servers/unit.ts': 1,

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
-import { Engines } from '../../lib/control/manager/engines/engines.js'
+import { NodeEngines } from '../../lib/control/manager/engines/engines.js'
 import { JoinServer } from '../../lib/control/manager/joining/join-server.js'
 import { Store } from '../../lib/protocol/store/store.js'
 import { eventually, pass, startCluster } from './support.js'
@@ -29,16 +29,16 @@ for (const [title, error, expected] of [
   ["a failing engine is not a keeper's fault", new SkeinError('ERR_SKEIN_PRECONDITION', 'silent', { what: 'engine' }), []],
 ] as const)
   t.test(title, async (t) => {
-    const { nodes, call } = Engines.prototype
-    t.teardown(() => void Object.assign(Engines.prototype, { nodes, call }))
+    const { nodes, call } = NodeEngines.prototype
+    t.teardown(() => void Object.assign(NodeEngines.prototype, { nodes, call }))
     // No node of a virtual cluster has an engine, so the test names them all.
     const { view } = Store.prototype
     t.teardown(() => void Object.assign(Store.prototype, { view }))
     Store.prototype.view = function () {
-      Engines.prototype.nodes = () => [...view.call(this).nodes()]
+      NodeEngines.prototype.nodes = () => [...view.call(this).nodes()]
       return view.call(this)
     }
-    Engines.prototype.call = () => Promise.reject(error)
+    NodeEngines.prototype.call = () => Promise.reject(error)
     const { client } = await startCluster(t, { managers: 1 })
     await pass(90_000)
     const ids = (await client.problems()).items.map(({ id }) => id)

@@ -1,7 +1,7 @@
 /** Takes three managers and two workers through three years, with renewals, a root rotation, wrong clocks and long pauses. */
 import type { Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
-import { below, seededRandom } from '../../lib/base/random.js'
+import { randomBelow, seededRandom } from '../../lib/base/random.js'
 import type { Peer } from '../../lib/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { Calendar, dayMs } from './calendar.js'
@@ -39,7 +39,7 @@ export async function liveThreeYears(t: Test, seed: number): Promise<void> {
   const [managers, workers] = [machines('m1', 'm2', 'm3'), machines('w1', 'w2')]
   const all = [...managers, ...workers]
   const first = managers[0] as Machine
-  const oneOf = (some: readonly Machine[]) => some[below(random, some.length)] as Machine
+  const oneOf = (some: readonly Machine[]) => some[randomBelow(random, some.length)] as Machine
   t.teardown(() => Promise.all(all.map(({ peer }) => peer?.stop())))
 
   await first.start()
@@ -92,7 +92,7 @@ export async function liveThreeYears(t: Test, seed: number): Promise<void> {
     await machine.start(days > 80 && workers.includes(machine) ? join : undefined)
     await pass(checkIntervalMs)
   }
-  const longDays = () => 91 + below(random, 93)
+  const longDays = () => 91 + randomBelow(random, 93)
   const events = {
     'a worker is off for 80 days': () => pauseOne(oneOf(workers), 80),
     'a worker is off for months': () => pauseOne(oneOf(workers), longDays()),
@@ -105,12 +105,12 @@ export async function liveThreeYears(t: Test, seed: number): Promise<void> {
     },
     'a clock is wrong for a minute': async () => {
       const { skew } = oneOf(all)
-      skew.ms = (random() < 0.5 ? -1 : 1) * (1 + below(random, 20 * 24)) * 3_600_000
+      skew.ms = (random() < 0.5 ? -1 : 1) * (1 + randomBelow(random, 20 * 24)) * 3_600_000
       await pass(checkIntervalMs)
       skew.ms = 0
       await pass(checkIntervalMs)
     },
-    'all run': () => run(10 + below(random, 130)),
+    'all run': () => run(10 + randomBelow(random, 130)),
   }
 
   await settle('the start')

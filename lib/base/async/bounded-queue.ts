@@ -1,17 +1,17 @@
 import { assert } from '../assert.js'
 
 /** What happens to a push when the queue is full: the newest is refused, or the oldest is dropped. */
-export type Overflow = 'refuse' | 'drop-oldest'
+export type OverflowPolicy = 'refuse' | 'drop-oldest'
 
 /** A bounded FIFO queue. `push` returns whether the item was kept, and `dropped` counts the lost items. */
 export class BoundedQueue<T> {
   readonly #limit: number
-  readonly #overflow: Overflow
+  readonly #overflow: OverflowPolicy
   #items: T[] = []
   #head = 0
   dropped = 0
 
-  constructor(limit: number, overflow: Overflow) {
+  constructor(limit: number, overflow: OverflowPolicy) {
     assert(Number.isInteger(limit) && limit > 0, 'a queue holds at least one item')
     this.#limit = limit
     this.#overflow = overflow

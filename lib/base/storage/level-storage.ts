@@ -9,7 +9,7 @@ import type { BatchOptions, Entry, Range, Storage, Write } from './storage.js'
 
 type Bytes = ClassicLevel<Uint8Array, Uint8Array>
 
-export interface LevelOptions {
+export interface LevelStorageOptions {
   /**
    * How to handle an unreadable database. `refuse` (default) throws ERR_SKEIN_CORRUPT. `empty` resets the database to just
    * `emptiedKey`, for an owner that can refill it. A new database gets `createdKey`, because an empty one counts as damaged.
@@ -36,7 +36,7 @@ export class LevelStorage implements Storage {
    * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_DIR_IN_USE (another process, or another storage of this one,
    * holds it), ERR_SKEIN_CORRUPT (not where it is emptied), ERR_SKEIN_STORAGE (the disk is full)
    */
-  static async open(dir: string, { whenDamaged = 'refuse' }: LevelOptions = {}): Promise<LevelStorage> {
+  static async open(dir: string, { whenDamaged = 'refuse' }: LevelStorageOptions = {}): Promise<LevelStorage> {
     await makeUsable(dir)
     if (whenDamaged === 'refuse') return await LevelStorage.#open(dir)
     const isNew = !(await readdir(dir)).includes('CURRENT')

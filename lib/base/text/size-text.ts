@@ -1,7 +1,7 @@
 /** Sizes for people. */
 
 /** `512 B`, `64 MiB`, `7.8 GiB`. */
-export function memory(bytes: number): string {
+export function formatMemory(bytes: number): string {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
   let amount = bytes
   let unit = 0

@@ -6,7 +6,7 @@ import { decode } from './codec.js'
 import { encodeKeepingMarks } from './leading-mark.js'
 import { depthMax } from './scan.js'
 
-export interface DataFault {
+export interface InvalidData {
   readonly message: string
   /** Set if the value is too large. */
   readonly sizeBytes?: number
@@ -16,7 +16,7 @@ const pathStepsMax = 16
 const keyCharsMax = 40
 
 /** The bytes, or why the value is rejected. Undefined becomes no bytes. Never throws, even if a getter or `toJSON` does. */
-export function packData(value: unknown, name: string, bytesMax: number): Uint8Array | DataFault {
+export function packData(value: unknown, name: string, bytesMax: number): Uint8Array | InvalidData {
   if (value === undefined) return new Uint8Array()
   const copier = new Copier(bytesMax)
   try {

@@ -7,7 +7,7 @@ const MiB = 1024 * KiB
  */
 export type ChannelOrder = 'lossy' | 'ordered'
 
-export interface Channel {
+export interface LinkChannel {
   readonly name: string
   /** The channel's number on the wire. Numbers are never reused. */
   readonly number: number
@@ -29,7 +29,7 @@ export const channels = {
   swim: { name: 'swim', number: 6, order: 'lossy', maxBytes: 64 * KiB },
   /** Raft appends, which may be large and stay in order. Heartbeats and votes on `raft` overtake them. */
   appends: { name: 'appends', number: 7, order: 'lossy', maxBytes: 16 * MiB },
-} as const satisfies Readonly<Record<string, Channel>>
+} as const satisfies Readonly<Record<string, LinkChannel>>
 
 /** Channels for one-way messages between members. These messages may be lost. */
 export type MessageChannel = 'gossip' | 'swim'
@@ -37,8 +37,8 @@ export type MessageChannel = 'gossip' | 'swim'
 /** Channels of raft's frames. */
 export type RaftLane = 'raft' | 'appends'
 
-const byNumber: readonly Channel[] = Object.values(channels)
+const byNumber: readonly LinkChannel[] = Object.values(channels)
 
-export function channelOf(number: number): Channel | undefined {
+export function channelOf(number: number): LinkChannel | undefined {
   return byNumber[number]
 }

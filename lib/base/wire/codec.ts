@@ -1,7 +1,7 @@
 import { Packr, RESET_BUFFER_MODE } from 'msgpackr/pack'
 import { SkeinBug } from '../assert.js'
 import { messageOf, SkeinError } from '../errors.js'
-import { scan, type ValueCounter } from './scan.js'
+import { scanMessagePack, type ValueCounter } from './scan.js'
 
 /**
  * Every process uses the same configuration. Objects are plain maps, because msgpackr's records need state shared between
@@ -57,7 +57,7 @@ export function encodeLent(value: unknown): Uint8Array {
  */
 export function decode(bytes: Uint8Array, limitBytes: number, valuesMax?: number, counter?: ValueCounter): unknown {
   if (bytes.length > limitBytes) throw rejection(`${bytes.length} bytes, at most ${limitBytes} are accepted`)
-  const fault = scan(bytes, valuesMax, counter)
+  const fault = scanMessagePack(bytes, valuesMax, counter)
   if (fault !== undefined) throw rejection(fault)
   try {
     // Pass a plain view. msgpackr slices byte strings with the input's class, so a Buffer would yield Buffers.
@@ -70,7 +70,7 @@ export function decode(bytes: Uint8Array, limitBytes: number, valuesMax?: number
 /** Counts a message's values, including nested values, without decoding them. Undefined if the message is malformed. */
 export function countValues(bytes: Uint8Array): number | undefined {
   const counter = { values: 0 }
-  return scan(bytes, undefined, counter) === undefined ? counter.values : undefined
+  return scanMessagePack(bytes, undefined, counter) === undefined ? counter.values : undefined
 }
 
 /** msgpackr calls a field named `toJSON` unless `constructor` is `Object`. It writes a Map as the same bytes, and calls nothing. */

@@ -1,6 +1,6 @@
 import { assert } from '../assert.js'
 import { SkeinError } from '../errors.js'
-import { type Channel, channelOf, channels } from './channels.js'
+import { channelOf, channels, type LinkChannel } from './channels.js'
 
 /** Version in the header of frames sent before the two ends have agreed on one. */
 export const unagreedVersion = 0
@@ -15,9 +15,9 @@ export const frameMaxBytes = headerBytes + framePayloadMaxBytes
 
 const flagMore = 0b1
 
-export interface Frame {
+export interface LinkFrame {
   readonly version: number
-  readonly channel: Channel
+  readonly channel: LinkChannel
   /** Whether the message continues in the next frame of this channel. */
   readonly more: boolean
   readonly payload: Uint8Array
@@ -26,7 +26,7 @@ export interface Frame {
 /** The frames of one message, each with a payload of at most `payloadMaxBytes`, which is at least `framePieceMinBytes`. */
 export function framesOf(
   version: number,
-  channel: Channel,
+  channel: LinkChannel,
   message: Uint8Array,
   payloadMaxBytes = framePayloadMaxBytes,
 ): Uint8Array[] {
@@ -49,7 +49,7 @@ export function framesOf(
 }
 
 /** Reads one frame; its payload is a view. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readFrame(bytes: Uint8Array): Frame {
+export function readFrame(bytes: Uint8Array): LinkFrame {
   if (bytes.length < headerBytes) throw badFrame('length', `${bytes.length} bytes are no frame`)
   const byte = (at: number): number => bytes[at] as number
   const channel = channelOf(byte(1))
@@ -64,15 +64,15 @@ export function readFrame(bytes: Uint8Array): Frame {
 }
 
 /** Reassembles the messages of one link. Holds at most one partial message per channel, within the channel's limit. */
-export class Assembler {
-  readonly #parts = new Map<Channel, { readonly frames: Uint8Array[]; sizeBytes: number }>()
+export class FrameAssembler {
+  readonly #parts = new Map<LinkChannel, { readonly frames: Uint8Array[]; sizeBytes: number }>()
 
   /**
    * Returns the complete message if this is its final frame. A message of the `rpc` channel is only lent: the next one overwrites it.
    * @param limitBytes the receiver's limit, if lower than the channel's
    * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if the message is too large or a fragment is too small
    */
-  add({ channel, more, payload }: Frame, limitBytes = channel.maxBytes): Uint8Array | undefined {
+  add({ channel, more, payload }: LinkFrame, limitBytes = channel.maxBytes): Uint8Array | undefined {
     const maxBytes = Math.min(limitBytes, channel.maxBytes)
     const begun = this.#parts.get(channel)
     const sizeBytes = (begun?.sizeBytes ?? 0) + payload.length

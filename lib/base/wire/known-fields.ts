@@ -4,23 +4,23 @@ import { SkeinError } from '../errors.js'
  * A field name with this suffix may be ignored by a reader that does not know it. Such fields are sent only to peers of level 2
  * or higher. Any other unknown field is refused by name, because it may change the request's meaning.
  */
-export const ignorable = '?'
+export const ignorableSuffix = '?'
 
-/** Adds the `ignorable` suffix to each name. The type stays, because a reader that knows the fields strips the suffix. */
-export function marked<Fields extends object>(fields: Fields): Fields {
-  return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name + ignorable, field])) as Fields
+/** Adds the `ignorableSuffix` suffix to each name. The type stays, because a reader that knows the fields strips the suffix. */
+export function markIgnorable<Fields extends object>(fields: Fields): Fields {
+  return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name + ignorableSuffix, field])) as Fields
 }
 
 /**
- * Strips the `ignorable` suffix from known fields and drops unknown fields that have it.
+ * Strips the `ignorableSuffix` suffix from known fields and drops unknown fields that have it.
  * @param known has a key for each field that the reader knows
  */
 export function withoutMarks(value: unknown, known: object): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Uint8Array) return value
-  if (!Object.keys(value).some((name) => name.endsWith(ignorable))) return value
+  if (!Object.keys(value).some((name) => name.endsWith(ignorableSuffix))) return value
   const plain = Object.entries(value).flatMap(([name, field]): [string, unknown][] => {
-    if (!name.endsWith(ignorable)) return [[name, field]]
-    const its = name.slice(0, -ignorable.length)
+    if (!name.endsWith(ignorableSuffix)) return [[name, field]]
+    const its = name.slice(0, -ignorableSuffix.length)
     return Object.hasOwn(known, its) ? [[its, field]] : []
   })
   return Object.fromEntries(plain)

@@ -13,7 +13,11 @@ export interface ValueCounter {
  * @param valuesMax the most values allowed. A two-byte value takes about 100 bytes once decoded.
  * @see https://github.com/msgpack/msgpack/blob/master/spec.md
  */
-export function scan(bytes: Uint8Array, valuesMax = Number.POSITIVE_INFINITY, counter?: ValueCounter): string | undefined {
+export function scanMessagePack(
+  bytes: Uint8Array,
+  valuesMax = Number.POSITIVE_INFINITY,
+  counter?: ValueCounter,
+): string | undefined {
   const open: number[] = [] // values still missing in each container around the present one
   let missing = 1
   let at = 0

@@ -4,13 +4,13 @@ import type { AccessKey, AccessKeys } from '../../protocol/contract/access.js'
 import { headOf, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import { formatAccessString, makeAccessSecret } from '../../protocol/security/index.js'
-import type { Calls } from './calls.js'
+import type { ClientCalls } from './calls.js'
 import { callerIn } from './namespaces.js'
 
 /** The most calls with an unknown outcome that can be repeated. */
 const unsettledMax = 100
 
-export function accessOver({ call, caller, warn }: Calls): AccessKeys {
+export function accessOver({ call, caller, warn }: ClientCalls): AccessKeys {
   /** By request id. The first attempt may have created the key, so a repeat must return the same key. */
   const unsettled = new Map<string, Awaited<ReturnType<typeof makeAccessSecret>>>()
   return {

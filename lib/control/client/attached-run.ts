@@ -6,10 +6,10 @@ import { isTerminal } from '../../model/tasks/task.js'
 import type { JobEvent, JobExit, JobStreams } from '../../protocol/contract/jobs.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { Task } from '../../protocol/contract/tasks.js'
-import type { Calls } from './calls.js'
+import type { ClientCalls } from './calls.js'
 import { channelTo } from './task-channel.js'
 
-type RunCalls = Pick<Calls, 'caller' | 'call' | 'clock'>
+type RunCalls = Pick<ClientCalls, 'caller' | 'call' | 'clock'>
 type Stream = 'stdout' | 'stderr'
 
 /** Most tasks start within a second, but a pull can take minutes. */

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.js'
-import { withoutUndefined } from '../../base/filled.js'
 import type { Logger } from '../../base/logger.js'
+import { withoutUndefined } from '../../base/required-defined.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
 import type { WarningCode, WarningOptions } from '../../model/warning.js'
@@ -20,16 +20,16 @@ import type { Filter } from '../../protocol/contract/objects.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import type { ServiceLogOptions } from '../../protocol/contract/services.js'
 import type { Followed, FollowOptions, Goal } from '../../protocol/contract/watch.js'
-import { follow } from './follow/follow.js'
+import { followGoals } from './follow/follow.js'
 import { withReasons } from './with-reasons.js'
 
 /** For each service in a wait. A thousand replicas usually fail for one reason. */
 const startWarningsMax = 3
 
-export type Calls = ReturnType<typeof callsOver>
+export type ClientCalls = ReturnType<typeof callsOver>
 
 /** What the members of one `Cluster` are built from. */
-export interface ClientDeps extends Calls {
+export interface ClientDeps extends ClientCalls {
   readonly logger: Logger
   /** The finished object, for calls that are made of other calls. It cannot be read while the members are being built. */
   readonly cluster: Cluster
@@ -58,7 +58,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
   async function* followAndWarn(goals: readonly Goal[], o: FollowOptions | undefined): AsyncGenerator<Followed> {
     const reported = new Map<Goal, readonly string[]>()
     const options = { ...o, ...signalOf(o), monitorMs: o?.monitorMs, timeoutMs: o?.timeoutMs ?? followDeadlineOf(o) }
-    for await (const followed of follow(caller, clock, goals, options)) {
+    for await (const followed of followGoals(caller, clock, goals, options)) {
       const [text, before] = [followed.progress?.startFailure, reported.get(followed.goal) ?? []]
       if (followed.state === 'under way' && text !== undefined && !before.includes(text) && before.length < startWarningsMax) {
         reported.set(followed.goal, [...before, text])
@@ -121,7 +121,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
 }
 
 /** Options of calls that may wait. */
-export const waiting = { own: ['wait'] } as const
+export const waitingCallOptions = { own: ['wait'] } as const
 /** Read-only fields of returned objects. They are ignored on input, so an existing object can serve as a template. */
 export const readOnlyKeys = ['id', 'version', 'createdAt', 'updatedAt', 'stale', 'sizeBytes']
 

@@ -16,7 +16,7 @@ import { tasksOver } from './tasks.js'
 import { workflowsOver } from './workflows.js'
 
 /** What the core's members need from features. */
-export interface CoreNeeds {
+export interface CoreClientHooks {
   readonly loadFiles: () => Promise<SpecFiles>
   readonly evacuate: Evacuate
 }
@@ -25,7 +25,7 @@ const oldTokenWarning =
   'certificates that were issued for the old manager token stay valid; if it has leaked, also run skein ca rotate, and remove unknown nodes and access keys'
 
 /** The members of `Cluster` that belong to no feature. */
-export function coreMembers(deps: ClientDeps, { loadFiles, evacuate }: CoreNeeds) {
+export function coreMembers(deps: ClientDeps, { loadFiles, evacuate }: CoreClientHooks) {
   const { caller, clock, warnings, call } = deps
   const services = servicesOver(deps, loadFiles)
   return {

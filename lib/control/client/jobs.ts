@@ -14,11 +14,11 @@ import { headOf, invalidOption, rejectUnknownOptions, sharedOptions } from '../.
 import type { LogRequest } from '../../protocol/contract/insight/logs.js'
 import type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from '../../protocol/contract/jobs.js'
 import type { Service } from '../../protocol/contract/service-state.js'
-import { type Calls, checkLongDeadline } from './calls.js'
+import { type ClientCalls, checkLongDeadline } from './calls.js'
 import { startFailureOf } from './follow/start-failure.js'
 import type { PlainServices } from './services.js'
 
-interface JobsDeps extends Pick<Calls, 'caller' | 'call' | 'clock' | 'warnings'> {
+interface JobsDeps extends Pick<ClientCalls, 'caller' | 'call' | 'clock' | 'warnings'> {
   readonly services: PlainServices
 }
 

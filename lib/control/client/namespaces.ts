@@ -2,12 +2,12 @@ import { allNamespaces, expectedNamespace, namespaceForm } from '../../model/ten
 import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { ControlCaller, Params } from '../../protocol/contract/control.js'
 import type { Namespaces } from '../../protocol/contract/namespaces.js'
-import { byFilter, type Calls, readOnlyKeys } from './calls.js'
+import { byFilter, type ClientCalls, readOnlyKeys } from './calls.js'
 import { removalsOver } from './purge.js'
 
 const settingKeys = ['labels', 'quota', 'defaults', 'allow', 'hosts', 'ports', 'priorityMax', 'weight', 'blockMetadata']
 
-export function namespacesOver(calls: Calls): Namespaces {
+export function namespacesOver(calls: ClientCalls): Namespaces {
   const { call } = calls
   return {
     async create(spec, o) {

@@ -2,9 +2,9 @@
 
 import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { NetworkSpec, Networks } from '../../protocol/contract/networks.js'
-import { byFilter, type Calls, readOnlyKeys } from './calls.js'
+import { byFilter, type ClientCalls, readOnlyKeys } from './calls.js'
 
-export function networksOver({ call }: Calls): Networks {
+export function networksOver({ call }: ClientCalls): Networks {
   return {
     async create(spec: NetworkSpec, o) {
       rejectUnknownOptions('networks.create', spec, ['name', 'labels', 'engine', 'note', 'routed'], readOnlyKeys)

@@ -2,14 +2,14 @@
 
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { DrainCall, Node, Nodes } from '../../protocol/contract/nodes.js'
-import type { Calls } from './calls.js'
+import type { ClientCalls } from './calls.js'
 import { requestDrain } from './drain.js'
 import { completeNode } from './with-reasons.js'
 
 /** Moves all bound data off a node, and waits for that. */
-export type Evacuate = (calls: Calls, node: string, o: Pick<DrainCall, 'signal' | 'onProgress'>) => Promise<void>
+export type Evacuate = (calls: ClientCalls, node: string, o: Pick<DrainCall, 'signal' | 'onProgress'>) => Promise<void>
 
-export function nodesOver(calls: Calls, evacuate: Evacuate): Nodes {
+export function nodesOver(calls: ClientCalls, evacuate: Evacuate): Nodes {
   const { caller, warnings, checkWait, call, done } = calls
   return {
     get: (ref, o) => call('nodes.get', { ref }, o),

@@ -8,9 +8,9 @@ import { rejectUnknownOptions, withoutRequestId } from '../../protocol/contract/
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Params } from '../../protocol/contract/control.js'
 import type { PayloadSpec } from '../../protocol/contract/data/payloads.js'
-import { byFilter, type Calls, readOnlyKeys } from './calls.js'
+import { byFilter, type ClientCalls, readOnlyKeys } from './calls.js'
 
-export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'configs'> {
+export function payloadsOver({ call }: ClientCalls): Pick<Cluster, 'secrets' | 'configs'> {
   return {
     secrets: {
       create: async (spec, o) => await call('secrets.create', newPayload('secret', spec), o),

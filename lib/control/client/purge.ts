@@ -6,13 +6,13 @@ import { contentLine } from '../../model/tenants/namespace.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { Namespaces, PurgeOptions } from '../../protocol/contract/namespaces.js'
-import type { Calls } from './calls.js'
+import type { ClientCalls } from './calls.js'
 import { rejectNonBooleans } from './workflow.js'
 
 const waitMs = 300_000
 const pollMs = 200
 
-export function removalsOver(calls: Calls): Pick<Namespaces, 'contents' | 'remove'> {
+export function removalsOver(calls: ClientCalls): Pick<Namespaces, 'contents' | 'remove'> {
   const { call, clock } = calls
   const remove = async (name: string, o?: Partial<PurgeOptions>) => {
     const [{ purge, wait = true, deadlineMs = waitMs }, beganMs] = [o ?? {}, clock.now()]
@@ -33,7 +33,7 @@ export function removalsOver(calls: Calls): Pick<Namespaces, 'contents' | 'remov
 }
 
 /** A purge outlasts an election. */
-async function isPurging({ call }: Calls, name: string, o: Call): Promise<boolean> {
+async function isPurging({ call }: ClientCalls, name: string, o: Call): Promise<boolean> {
   try {
     const { isPurging, stale } = await call('namespaces.get', { name }, o)
     return isPurging === true || stale === true
@@ -43,7 +43,7 @@ async function isPurging({ call }: Calls, name: string, o: Call): Promise<boolea
   }
 }
 
-async function unfinished({ call }: Calls, name: string, timeoutMs: number): Promise<SkeinError> {
+async function unfinished({ call }: ClientCalls, name: string, timeoutMs: number): Promise<SkeinError> {
   // The list only explains the timeout.
   const left = await call('namespaces.contents', { name }, { deadlineMs: 2_000 }).catch(() => [])
   const list = left.length === 0 ? '' : ` (${left.map((each) => contentLine(each, 5)).join('; ')})`

@@ -9,7 +9,7 @@ import type { Task } from '../../protocol/contract/tasks.js'
 
 type Filter = Omit<Params<'tasks.list'>, 'after'>
 
-export interface TaskReading extends List<Task> {
+export interface TaskListing extends List<Task> {
   /** The manager's wall clock at the last page, if the manager sent it. */
   readonly atMs: number | undefined
   /** What the nodes have observed. A node of which the manager says nothing counts as having reported. */
@@ -26,7 +26,7 @@ export async function readTasks(
   filter: Filter,
   head: () => CallHead,
   unpaged: Filter = filter,
-): Promise<TaskReading> {
+): Promise<TaskListing> {
   const pages: (readonly Task[])[] = []
   let version: number | undefined
   let isStale = false
@@ -56,7 +56,7 @@ export async function readTasksOfRemoved(
   caller: ControlCaller,
   service: string,
   head: () => CallHead,
-): Promise<Pick<TaskReading, 'items' | 'stale'>> {
+): Promise<Pick<TaskListing, 'items' | 'stale'>> {
   try {
     // A manager without paging cannot filter by a removed service, so the fallback lists all tasks.
     const { items, stale } = await readTasks(caller, { service }, head, {})

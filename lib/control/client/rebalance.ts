@@ -6,16 +6,16 @@ import { isAlreadyRebalancing, type RebalancePlan, tasksText } from '../../model
 import type { WaitingCall } from '../../protocol/contract/call.js'
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { Service } from '../../protocol/contract/service-state.js'
-import { type Calls, waiting } from './calls.js'
+import { type ClientCalls, waitingCallOptions } from './calls.js'
 
 const pollMs = 250
 /** The wait outlasts an election, or the restart of a manager. */
 const unansweredMaxMs = 60_000
 
 /** The leader gives every move a deadline, so the wait needs none of its own. */
-export async function rebalance({ call, clock }: Calls, ref: string, o: WaitingCall | undefined): Promise<RebalancePlan> {
+export async function rebalance({ call, clock }: ClientCalls, ref: string, o: WaitingCall | undefined): Promise<RebalancePlan> {
   const endMs = clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY)
-  const plan = await call('services.rebalance', { ref }, o, waiting)
+  const plan = await call('services.rebalance', { ref }, o, waitingCallOptions)
   if (o?.wait !== true || (plan.count === 0 && !isAlreadyRebalancing(plan))) return plan
   for (let respondedAtMs = clock.now(); ; await pause(clock, pollMs, o.signal)) {
     const service = await call('services.get', { ref }, signalOf(o)).catch((error: unknown) => {

@@ -11,9 +11,9 @@ import type { WaitingCall } from '../../protocol/contract/call.js'
 import { headOf, rejectUnknownOptions, sharedOptions, signalOf, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { SendOptions, Services } from '../../protocol/contract/services.js'
-import { byFilter, type Calls, checkFollowOptions, waiting } from './calls.js'
+import { byFilter, type ClientCalls, checkFollowOptions, waitingCallOptions } from './calls.js'
 import { progressOf, warnIfOnlyAwaited } from './follow/converge.js'
-import { type ChangeKind, goalUnlessStopped, kindOfWrite } from './follow/goals.js'
+import { goalUnlessStopped, kindOfWrite, type ServiceChangeKind } from './follow/goals.js'
 import { rebalance } from './rebalance.js'
 import { changedSpec, checkChange, updateService } from './update-service.js'
 import { unconfirmedRoutes } from './waiting/routes.js'
@@ -24,14 +24,14 @@ export type PlainServices = Omit<Services, 'wait' | 'run' | 'addresses' | 'stop'
 /** Replaces the paths of the caller's host in a spec by digests, and back. */
 export interface SpecFiles {
   readFilesOf(spec: ServiceSpec, signal: AbortSignal | undefined): Promise<{ readonly spec: ServiceSpec }>
-  sendFilesOf(calls: Calls, spec: ServiceSpec, o?: SendOptions): Promise<ServiceSpec>
+  sendFilesOf(calls: ClientCalls, spec: ServiceSpec, o?: SendOptions): Promise<ServiceSpec>
   withPathsOf(inputSpec: ServiceSpec | undefined, planned: ServiceSpec): ServiceSpec
 }
 
 /** A spec that is no object is refused by the call that takes it. */
 const hasUnsent = (spec: ServiceSpec): boolean => unsentPathOf(spec?.task ?? {}) !== undefined
 
-export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>): PlainServices {
+export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFiles>): PlainServices {
   const { clock, warnings, checkWait, call, done, logs } = calls
   /** A spec without files is written at once, so that calls keep their order. */
   const writing = (spec: ServiceSpec, o: WaitingCall | undefined, write: (spec: ServiceSpec) => Promise<Service>) => {
@@ -56,7 +56,11 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
     }))
   }
   /** Like `done`, but reads the service again after waiting, and waits for its routes. */
-  const changed = async (o: WaitingCall | undefined, action: () => Promise<Service>, kind?: ChangeKind): Promise<Service> => {
+  const changed = async (
+    o: WaitingCall | undefined,
+    action: () => Promise<Service>,
+    kind?: ServiceChangeKind,
+  ): Promise<Service> => {
     const beganMs = clock.now()
     const write = async (): Promise<Service> => {
       const result = await action()
@@ -83,8 +87,10 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
     return service
   }
   const services: PlainServices = {
-    create: (spec, o) => changed(o, () => writing(spec, o, (sent) => call('services.create', { spec: sent }, o, waiting))),
-    ensure: (spec, o) => changed(o, () => writing(spec, o, (sent) => call('services.ensure', { spec: sent }, o, waiting))),
+    create: (spec, o) =>
+      changed(o, () => writing(spec, o, (sent) => call('services.create', { spec: sent }, o, waitingCallOptions))),
+    ensure: (spec, o) =>
+      changed(o, () => writing(spec, o, (sent) => call('services.ensure', { spec: sent }, o, waitingCallOptions))),
     async sendFiles(spec, o) {
       rejectUnknownOptions('services.sendFiles', o, ['onProgress'], sharedOptions)
       return hasUnsent(spec) ? await (await loadFiles()).sendFilesOf(calls, spec, o) : spec
@@ -92,13 +98,13 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
     get: (ref, o) => call('services.get', { ref: refOf(ref) }, o),
     list: async (filter = {}, o) => await call('services.list', ...byFilter('services.list', filter, o)),
     async remove(ref, o) {
-      headOf('services.remove', o, waiting.own)
+      headOf('services.remove', o, waitingCallOptions.own)
       // Wait by id, because a new service may reuse the name. If this removal is a retry, the service may already be gone.
       const id = o?.wait === true ? await idIfAny(services.get(ref, withoutRequestId(o))) : undefined
       const service = id ?? refOf(ref)
       await done(
         o,
-        () => call('services.remove', { ref: service }, o, waiting),
+        () => call('services.remove', { ref: service }, o, waitingCallOptions),
         () => ({ type: 'removed', service }),
       )
     },
@@ -121,9 +127,10 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
           ),
         ),
       ),
-    scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref: refOf(ref), replicas }, o, waiting), 'scale'),
-    restart: (ref, o) => changed(o, () => call('services.restart', { ref: refOf(ref) }, o, waiting), 'restart'),
-    start: (ref, o) => changed(o, () => call('services.start', { ref: refOf(ref) }, o, waiting), 'scale'),
+    scale: (ref, replicas, o) =>
+      changed(o, () => call('services.scale', { ref: refOf(ref), replicas }, o, waitingCallOptions), 'scale'),
+    restart: (ref, o) => changed(o, () => call('services.restart', { ref: refOf(ref) }, o, waitingCallOptions), 'restart'),
+    start: (ref, o) => changed(o, () => call('services.start', { ref: refOf(ref) }, o, waitingCallOptions), 'scale'),
     async hold(ref, o) {
       warnings.bareNumber('services.hold', o, 'forMs')
       return await call('routes.hold', { ref: refOf(ref), forMs: o?.forMs ?? holdMsMax }, o, {
@@ -134,7 +141,7 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
     release: (ref, o) => call('routes.hold', { ref: refOf(ref), forMs: 0 }, o, { name: 'services.release' }),
     update: (ref, change, o) =>
       changed(o, async () => {
-        headOf('services.update', o, waiting.own)
+        headOf('services.update', o, waitingCallOptions.own)
         checkChange(change)
         checkWait('services.update', o)
         const each = withoutRequestId(o)
@@ -160,18 +167,29 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
     pauseRollout: (ref, o) => call('rollouts.steer', { ref: refOf(ref), action: 'pause' }, o, { name: 'services.pauseRollout' }),
     resumeRollout: (ref, o) =>
       changed(o, () =>
-        call('rollouts.steer', { ref: refOf(ref), action: 'resume' }, o, { ...waiting, name: 'services.resumeRollout' }),
+        call('rollouts.steer', { ref: refOf(ref), action: 'resume' }, o, {
+          ...waitingCallOptions,
+          name: 'services.resumeRollout',
+        }),
       ),
     promoteRollout: (ref, o) =>
       changed(
         o,
-        () => call('rollouts.decide', { ref: refOf(ref), action: 'promote' }, o, { ...waiting, name: 'services.promoteRollout' }),
+        () =>
+          call('rollouts.decide', { ref: refOf(ref), action: 'promote' }, o, {
+            ...waitingCallOptions,
+            name: 'services.promoteRollout',
+          }),
         'deploy',
       ),
     abortRollout: (ref, o) =>
       changed(
         o,
-        () => call('rollouts.decide', { ref: refOf(ref), action: 'abort' }, o, { ...waiting, name: 'services.abortRollout' }),
+        () =>
+          call('rollouts.decide', { ref: refOf(ref), action: 'abort' }, o, {
+            ...waitingCallOptions,
+            name: 'services.abortRollout',
+          }),
         'deploy',
       ),
     plan: async (spec, o) =>

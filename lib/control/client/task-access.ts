@@ -1,13 +1,13 @@
 /** Requests that the leader passes on to the node of a running task: commands, files and stats. */
 
-import { notify } from '../../base/user-code.js'
+import { notifyListener } from '../../base/user-code.js'
 import { invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Tasks } from '../../protocol/contract/tasks.js'
-import type { Calls } from './calls.js'
+import type { ClientCalls } from './calls.js'
 import { channelTo, missingResponseError } from './task-channel.js'
 
 export function taskAccess(
-  calls: Pick<Calls, 'caller' | 'call'>,
+  calls: Pick<ClientCalls, 'caller' | 'call'>,
 ): Pick<Tasks, 'exec' | 'stats' | 'statPath' | 'readArchive' | 'writeArchive'> {
   return {
     async exec(ref, command, o = {}) {
@@ -24,7 +24,7 @@ export function taskAccess(
       for await (const response of channelTo(calls, { name, ref, request, input, signal })) {
         if (response.type === 'exit') return response.code
         if (response.type === 'output') await o.onOutput?.(response.stream, response.data)
-        if (response.type === 'started') notify('tasks.exec: onStart', o.onStart)
+        if (response.type === 'started') notifyListener('tasks.exec: onStart', o.onStart)
       }
       throw missingResponseError(name, signal)
     },

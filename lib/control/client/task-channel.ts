@@ -9,9 +9,9 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { TerminalSize } from '../../model/tasks/task-io.js'
 import { piecesOf, type TaskRequest, type TaskResponse, taskRequestSchema } from '../../protocol/contract/peers/task-access.js'
-import type { Calls } from './calls.js'
+import type { ClientCalls } from './calls.js'
 
-type ChannelCalls = Pick<Calls, 'caller' | 'call'>
+type ChannelCalls = Pick<ClientCalls, 'caller' | 'call'>
 type Input = AsyncIterable<Uint8Array | string | TerminalSize> | Iterable<Uint8Array>
 
 interface Opening {
@@ -65,7 +65,7 @@ async function feed({ caller }: ChannelCalls, ref: string, id: string, input: In
   await send(null)
 }
 
-function leaderOf(call: Calls['call'], signal: AbortSignal | undefined): Promise<string | undefined> {
+function leaderOf(call: ClientCalls['call'], signal: AbortSignal | undefined): Promise<string | undefined> {
   return call('status', {}, { signal, deadlineMs: electionMs }).then(
     ({ leader }) => leader,
     () => undefined,
@@ -74,7 +74,7 @@ function leaderOf(call: Calls['call'], signal: AbortSignal | undefined): Promise
 
 /** The leader relays the streams. A lost link does not tell whether the leader or the task's node has gone. */
 async function explained(
-  call: Calls['call'],
+  call: ClientCalls['call'],
   cause: unknown,
   { name, ref, request, signal }: Opening,
   leader: Promise<string | undefined> | undefined,

@@ -4,11 +4,11 @@ import { withServiceRef } from '../../model/service-ref.js'
 import { headOf, rejectUnknownOptions, sharedOptions, withoutRequestId } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import type { Tasks } from '../../protocol/contract/tasks.js'
-import { type Calls, splitFilter } from './calls.js'
+import { type ClientCalls, splitFilter } from './calls.js'
 import { readTasks } from './read-tasks.js'
 import { taskAccess } from './task-access.js'
 
-export function tasksOver({ caller, call, logs }: Calls): Tasks {
+export function tasksOver({ caller, call, logs }: ClientCalls): Tasks {
   return {
     get: (ref, o) => call('tasks.get', { ref }, o),
     async list(input = {}, options) {

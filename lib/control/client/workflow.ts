@@ -12,12 +12,12 @@ import { type Call, deadlineMsMax } from '../../protocol/contract/call.js'
 import { invalidOption, listenerOf, rejectUnknownOptions, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { LongCall, Remark, WaitEvent } from '../../protocol/contract/waiting.js'
-import { type Calls, type ClientDeps, checkLongDeadline } from './calls.js'
+import { type ClientCalls, type ClientDeps, checkLongDeadline } from './calls.js'
 
 export class Workflow<in Event = never> {
   readonly cluster: Cluster
   /** For RPC methods that the public API does not expose. */
-  readonly calls: Calls
+  readonly calls: ClientCalls
   readonly clock: Clock
   readonly name: string
   readonly #logger: Logger

@@ -1,4 +1,4 @@
-import { everyShared } from '../../base/async/rounds.js'
+import { everyShared } from '../../base/async/shared-intervals.js'
 import type { Clock } from '../../base/clock.js'
 
 const checkIntervalMs = 1_000

@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.js'
 
 /** Lives for one term. Entries of removed nodes are kept, because such a node may still be running its tasks. */
-export class Contacts {
+export class NodeContacts {
   readonly #clock: Pick<Clock, 'now'>
   /** The start of the term. Replies from earlier leaders are unknown, but count from before this time. */
   readonly #sinceMs: number

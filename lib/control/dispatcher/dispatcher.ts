@@ -12,11 +12,11 @@ import type {
   SessionOpened,
   TaskReport,
 } from '../../protocol/contract/peers/session.js'
-import { type DispatcherDeps, notLeading, Term } from './term.js'
+import { type DispatcherDeps, DispatcherTerm, notLeading } from './term.js'
 
 export class Dispatcher implements SessionApi {
   readonly #deps: DispatcherDeps
-  #term: Term | undefined
+  #term: DispatcherTerm | undefined
 
   /** Does nothing until `start`. */
   constructor(deps: DispatcherDeps) {
@@ -26,7 +26,7 @@ export class Dispatcher implements SessionApi {
   /** Starts a term. Nodes must register with this leader, or they are eventually marked down. */
   start(): void {
     if (this.#term !== undefined) return
-    this.#term = new Term(this.#deps)
+    this.#term = new DispatcherTerm(this.#deps)
     this.#term.begin()
   }
 
@@ -103,7 +103,7 @@ export class Dispatcher implements SessionApi {
     this.#term?.linkUp(node)
   }
 
-  #leading(): Term {
+  #leading(): DispatcherTerm {
     if (this.#term === undefined) throw notLeading()
     return this.#term
   }

@@ -7,7 +7,7 @@
  */
 export { isInCatalog } from './catalog-source.js'
 export { Dispatcher } from './dispatcher.js'
-export type { Member } from './node-liveness.js'
-export type { Membership } from './node-watch.js'
+export type { MemberLiveness } from './node-liveness.js'
+export type { MembershipView } from './node-watch.js'
 export { freshLoad } from './observed-rows.js'
 export type { DispatcherDeps } from './term.js'

@@ -2,7 +2,7 @@
  * Tracks when a quorum last confirmed this manager as leader. A deposed leader may still reply to workers that the new leader has
  * marked down. Workers therefore run their self-fencing timers from the last confirmation, not from the last reply.
  */
-import { everyShared } from '../../base/async/rounds.js'
+import { everyShared } from '../../base/async/shared-intervals.js'
 import type { Clock } from '../../base/clock.js'
 import { type Moment, momentOf, sinceMs } from '../../base/moment.js'
 

@@ -19,7 +19,7 @@ import type { Evidence } from '../../overlay/transport/transport.js'
 import { graceMs, type HeartbeatSettings, lostAfterMs, provenDeadMs } from './heartbeat.js'
 
 /** A node's state according to SWIM membership. Times are on the local clock. */
-export interface Member {
+export interface MemberLiveness {
   /** `degraded` means that the host responds but the process does not. */
   readonly state: 'alive' | 'degraded' | 'suspect' | 'failed' | 'left'
   /** The number of members that reported this state. */
@@ -40,7 +40,7 @@ export interface LinkEnd {
 }
 
 /** The leader's evidence about one node. Times are on the local clock. */
-export interface Signs {
+export interface LivenessSignals {
   /** An `expected` node is in the cluster but has not registered with this leader. */
   readonly session: 'registered' | 'expected'
   /** When the last session message arrived. For an expected node, when the leader began to wait for it. */
@@ -49,12 +49,12 @@ export interface Signs {
   readonly silentFromMs: number
   /** How the node's link ended, if the node has not made contact since. */
   readonly ended: LinkEnd | undefined
-  readonly member: Member | undefined
+  readonly member: MemberLiveness | undefined
 }
 
 export interface LivenessView {
   readonly nodes: Iterable<Pick<Node, 'id' | 'state' | 'message'>>
-  signs(node: string): Signs | undefined
+  liveness(node: string): LivenessSignals | undefined
   readonly settings: HeartbeatSettings
   readonly nowMs: number
   /** Silence is ignored until this time, because this process was stalled and may have unread heartbeats. */
@@ -97,14 +97,14 @@ interface Assessment {
   readonly nextMs: number | undefined
 }
 
-export function evaluateNodes({ nodes, signs, settings, nowMs, listenUntilMs }: LivenessView): NodeDecisions {
+export function evaluateNodes({ nodes, liveness, settings, nowMs, listenUntilMs }: LivenessView): NodeDecisions {
   const assessments: { readonly node: Pick<Node, 'id' | 'state' | 'message'>; readonly found: Assessment }[] = []
   let up = 0
   let lastSilentMs = Number.NEGATIVE_INFINITY
   let lastHeldMs = Number.NEGATIVE_INFINITY
   let silent = 0
   for (const node of nodes) {
-    const its = signs(node.id)
+    const its = liveness(node.id)
     const found = its && notBetter(node, its, assess(its, settings, nowMs, listenUntilMs))
     const isGone = isDownAlready(node, found)
     if (!isGone) up++
@@ -151,7 +151,7 @@ function isDownAlready({ state }: Pick<Node, 'state'>, found: Assessment | undef
 }
 
 /** A node that is down and has not registered again must not become degraded merely because its silence timer restarted. */
-function notBetter({ state }: Pick<Node, 'state'>, { session }: Signs, found: Assessment): Assessment {
+function notBetter({ state }: Pick<Node, 'state'>, { session }: LivenessSignals, found: Assessment): Assessment {
   return state === 'down' && session === 'expected' && found.state === 'degraded'
     ? { ...found, state: 'same', isSilence: false }
     : found
@@ -161,38 +161,38 @@ function notBetter({ state }: Pick<Node, 'state'>, { session }: Signs, found: As
  * A failure or leave from before this term takes effect once the node has had the grace period to register. For an expected node,
  * `heardMs` is not a sign of life and must not override the report.
  */
-function sinceBegun(signs: Signs, settings: HeartbeatSettings): Signs {
-  const { session, heardMs, silentFromMs, member } = signs
+function sinceBegun(liveness: LivenessSignals, settings: HeartbeatSettings): LivenessSignals {
+  const { session, heardMs, silentFromMs, member } = liveness
   const isGone = member?.state === 'left' || member?.state === 'failed'
-  if (session !== 'expected' || !isGone || member.sinceMs >= heardMs) return signs
+  if (session !== 'expected' || !isGone || member.sinceMs >= heardMs) return liveness
   // The proof of a leader's death races with the election that the death causes. The order of the two must not matter.
   const isFreshProof =
     member.state === 'failed' &&
     member.isRefused &&
     member.heardMs <= member.sinceMs &&
     heardMs - member.sinceMs < settings.heartbeatMs / 2
-  return { ...signs, member: { ...member, sinceMs: isFreshProof ? heardMs : silentFromMs + graceMs(settings) } }
+  return { ...liveness, member: { ...member, sinceMs: isFreshProof ? heardMs : silentFromMs + graceMs(settings) } }
 }
 
-function assess(input: Signs, settings: HeartbeatSettings, nowMs: number, listenUntilMs: number): Assessment {
-  const signs = sinceBegun(input, settings)
-  const { session, heardMs, silentFromMs, member } = signs
+function assess(input: LivenessSignals, settings: HeartbeatSettings, nowMs: number, listenUntilMs: number): Assessment {
+  const liveness = sinceBegun(input, settings)
+  const { session, heardMs, silentFromMs, member } = liveness
   const isHeardSince = (atMs: number): boolean => Math.max(heardMs, member?.heardMs ?? heardMs) > atMs
   if (member?.state === 'left' && heardMs <= member.sinceMs) {
     // A node that leaves closes its link. If the link is still open the report may be false, so wait for the next heartbeat.
     const atMs =
-      session === 'registered' && signs.ended === undefined ? silentFromMs + 1.5 * settings.heartbeatMs : member.sinceMs
+      session === 'registered' && liveness.ended === undefined ? silentFromMs + 1.5 * settings.heartbeatMs : member.sinceMs
     if (nowMs >= atMs) return certain('down', 'left')
     return { state: 'same', isSilence: false, nextMs: atMs }
   }
   if (nowMs < listenUntilMs) return { state: 'same', isSilence: false, nextMs: listenUntilMs }
-  const deadAtMs = deathAtMs(signs, settings, isHeardSince)
+  const deadAtMs = deathAtMs(liveness, settings, isHeardSince)
   if (deadAtMs !== undefined && nowMs >= deadAtMs) return certain('down', deathReason(input, nowMs))
-  const quiet = silenceOf(signs, settings, nowMs)
+  const quiet = silenceOf(liveness, settings, nowMs)
   const nextMs = earlier(deadAtMs, quiet.nextMs)
   if (member?.state === 'failed' && !isHeardSince(member.sinceMs)) {
     // Several accusers rule out a fault of the leader's own link. The brake still applies unless the host refused a dial.
-    const atMs = member.isRefused ? member.sinceMs + settings.heartbeatMs : lostAtMs(signs, member, settings)
+    const atMs = member.isRefused ? member.sinceMs + settings.heartbeatMs : lostAtMs(liveness, member, settings)
     const isCredible = member.accusers >= 2
     if (isCredible && nowMs >= atMs) return { state: 'down', reason: 'unreachable', isSilence: !member.isRefused, nextMs }
     const state = quiet.state === 'down' ? 'down' : 'degraded'
@@ -205,14 +205,14 @@ function assess(input: Signs, settings: HeartbeatSettings, nowMs: number, listen
 }
 
 /** When a node reported as failed has been silent long enough, since its last message on any channel or the start of the term. */
-function lostAtMs({ session, silentFromMs }: Signs, member: Member, settings: HeartbeatSettings): number {
+function lostAtMs({ session, silentFromMs }: LivenessSignals, member: MemberLiveness, settings: HeartbeatSettings): number {
   const silenceMaxMs = session === 'registered' ? lostAfterMs(settings) : graceMs(settings)
   return Math.max(member.sinceMs + settledMs, member.heardMs + lostAfterMs(settings), silentFromMs + silenceMaxMs)
 }
 
 /** When the node's process counts as dead, if its host refused a connection and the node has not made contact since. */
 function deathAtMs(
-  { session, silentFromMs, ended, member }: Signs,
+  { session, silentFromMs, ended, member }: LivenessSignals,
   settings: HeartbeatSettings,
   isHeardSince: (atMs: number) => boolean,
 ): number | undefined {
@@ -227,13 +227,13 @@ function deathAtMs(
 }
 
 /** The time that a new leader has waited for a dead node counts towards the wait for that node's containers. */
-function deathReason({ session, heardMs, member }: Signs, nowMs: number): NodeReasonCode {
+function deathReason({ session, heardMs, member }: LivenessSignals, nowMs: number): NodeReasonCode {
   const hasWaited = member?.state === 'failed' && nowMs - Math.max(member.sinceMs, heardMs) >= lateDeathMs
   return session === 'expected' && hasWaited ? 'died-earlier' : 'died'
 }
 
 /** The decision from silence alone: unchanged within the grace period, then degraded, and down after the pause tolerance. */
-function silenceOf({ session, silentFromMs, member }: Signs, settings: HeartbeatSettings, nowMs: number): Assessment {
+function silenceOf({ session, silentFromMs, member }: LivenessSignals, settings: HeartbeatSettings, nowMs: number): Assessment {
   const degradedAtMs = silentFromMs + graceMs(settings)
   const isAlive = member?.state === 'alive' && nowMs - member.heardMs < settings.pauseToleranceMs
   const downAtMs = silentFromMs + (isAlive ? sessionlessMs : Math.max(settings.pauseToleranceMs, graceMs(settings)))

@@ -4,15 +4,15 @@ import type { NodeState } from '../../model/nodes/node.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
 import type { View } from '../../protocol/store/view.js'
 import type { AwakeTime } from './awake-time.js'
-import { Confirmations, type DialResult } from './confirmations.js'
+import { type DialResult, ExitProbes } from './exit-probes.js'
 import { type HeartbeatSettings, provenDeadMs } from './heartbeat.js'
-import { evaluateNodes, type Member } from './node-liveness.js'
-import type { Sessions } from './sessions.js'
+import { evaluateNodes, type MemberLiveness } from './node-liveness.js'
+import type { WorkerSessions } from './sessions.js'
 
 /** The leader's view of which nodes are alive. Implemented over SWIM. */
-export interface Membership {
+export interface MembershipView {
   /** undefined: nothing is known of this node. */
-  member(node: string): Member | undefined
+  member(node: string): MemberLiveness | undefined
   /** The epoch of the node's running process, if one is known. */
   presentStart?(node: string): number | undefined
   /** Calls `changed` after every change. Returns a function that unsubscribes. */
@@ -22,8 +22,8 @@ export interface Membership {
 export interface NodeWatchDeps {
   readonly clock: Clock
   readonly awake: Pick<AwakeTime, 'lostMs'>
-  readonly sessions: Sessions
-  readonly membership: Membership | undefined
+  readonly sessions: WorkerSessions
+  readonly membership: MembershipView | undefined
   /** Connects to an address and disconnects. Never rejects. Without this function, broken links cannot be confirmed. */
   readonly dial: ((address: string) => Promise<DialResult>) | undefined
   settings(): HeartbeatSettings
@@ -42,7 +42,7 @@ const nodesPerPauseMs = 50
 
 export class NodeWatch {
   readonly #deps: NodeWatchDeps
-  readonly #confirmations: Confirmations | undefined
+  readonly #confirmations: ExitProbes | undefined
   /** Decisions whose proposals are in flight. */
   readonly #recording = new Map<string, NodeState>()
   /** Nodes declared down whose records do not show it yet, each with its message. */
@@ -60,7 +60,7 @@ export class NodeWatch {
     const { dial, clock } = deps
     this.#confirmations =
       dial &&
-      new Confirmations({
+      new ExitProbes({
         clock,
         dial,
         address: (node) => deps.view().node(node)?.address,
@@ -92,7 +92,7 @@ export class NodeWatch {
   linkDown(node: string, evidence: Evidence): void {
     const { sessions, clock, settings } = this.#deps
     sessions.linkDown(node, evidence, clock.now())
-    const ended = sessions.signs(node)?.ended
+    const ended = sessions.liveness(node)?.ended
     const waitMs = ended && !ended.isConfirmed ? provenDeadMs(ended.evidence, settings()) : undefined
     if (waitMs !== undefined) this.#confirmations?.confirm(node, waitMs / 2)
     this.soon()
@@ -136,12 +136,12 @@ export class NodeWatch {
     let nodes = 0
     const { changes, wakeAtMs } = evaluateNodes({
       nodes: view().nodes(),
-      signs: (node) => {
+      liveness: (node) => {
         nodes++
-        const signs = sessions.signs(node)
-        if (signs === undefined) return undefined
+        const liveness = sessions.liveness(node)
+        if (liveness === undefined) return undefined
         // List the fields explicitly. An object spread costs as much as the whole decision, and there may be thousands of nodes.
-        const { session, heardMs, silentFromMs, ended } = signs
+        const { session, heardMs, silentFromMs, ended } = liveness
         return { session, heardMs, silentFromMs, ended, member: membership?.member(node) }
       },
       settings: settings(),
@@ -163,7 +163,8 @@ export class NodeWatch {
   /** Proposes `down` until it is recorded, the node is removed, or the node returns. */
   #recordLoss(node: string, message: string): void {
     const record = this.#deps.view().node(node)
-    if (record === undefined || record.state === 'down' || this.#deps.sessions.signs(node) !== undefined) this.#lost.delete(node)
+    if (record === undefined || record.state === 'down' || this.#deps.sessions.liveness(node) !== undefined)
+      this.#lost.delete(node)
     else this.#record(node, 'down', message)
   }
 

@@ -2,7 +2,7 @@
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
-import type { Signs } from './node-liveness.js'
+import type { LivenessSignals } from './node-liveness.js'
 
 interface Entry {
   /** undefined: the node is known to the cluster and has not registered with this leader yet. */
@@ -10,10 +10,10 @@ interface Entry {
   heardMs: number
   /** `heardMs`, or later: see `postpone`. */
   silentFromMs: number
-  ended: Signs['ended']
+  ended: LivenessSignals['ended']
 }
 
-export class Sessions {
+export class WorkerSessions {
   readonly #random: Random
   readonly #entries = new Map<string, Entry>()
   /** The last session of each node that left gracefully and has not returned. */
@@ -121,7 +121,7 @@ export class Sessions {
   }
 
   /** The evidence about a node, or undefined if the node is neither registered nor expected. */
-  signs(node: string): Omit<Signs, 'member'> | undefined {
+  liveness(node: string): Omit<LivenessSignals, 'member'> | undefined {
     const entry = this.#entries.get(node)
     if (entry === undefined) return undefined
     const { session, heardMs, silentFromMs, ended } = entry

@@ -33,18 +33,18 @@ import { AssignmentFeed, type OpenSecret } from './assignments.js'
 import { AwakeTime } from './awake-time.js'
 import { BudgetSource } from './budget-source.js'
 import { CatalogSource } from './catalog-source.js'
-import type { DialResult } from './confirmations.js'
-import { Contacts } from './contacts.js'
+import { NodeContacts } from './contacts.js'
+import type { DialResult } from './exit-probes.js'
 import { beatPeriodMs, type HeartbeatSettings } from './heartbeat.js'
 import { LateBoots } from './late-boots.js'
 import { LeaderConfirmation } from './leader-confirmation.js'
-import { type Membership, NodeWatch } from './node-watch.js'
+import { type MembershipView, NodeWatch } from './node-watch.js'
 import { RegistrationLimit, type RegistrationLimitOptions } from './registration-limit.js'
 import { hasTroubledTasks, ReportWatermarks } from './report-watermarks.js'
 import { RetentionSource } from './retention-source.js'
 import { ReusedIds } from './reused-ids.js'
 import { followRows } from './row-follower.js'
-import { Sessions } from './sessions.js'
+import { WorkerSessions } from './sessions.js'
 import { StatusBatch } from './status-batch.js'
 
 export interface DispatcherDeps {
@@ -56,7 +56,7 @@ export interface DispatcherDeps {
   /** Where managers can be reached now. */
   managers(): readonly ManagerAddress[]
   /** Liveness according to SWIM. If omitted, only sessions and links provide evidence. */
-  readonly membership?: Membership | undefined
+  readonly membership?: MembershipView | undefined
   /** Connects to an address and disconnects. Never rejects. Without this function, broken links cannot be confirmed. */
   readonly dial?: ((address: string) => Promise<DialResult>) | undefined
   /** Resolves when a quorum has confirmed this leader after the call. If omitted, heartbeat replies carry no `ledAgoMs`. */
@@ -95,10 +95,10 @@ const routesMs = 25
 
 const workerStates: ReadonlySet<TaskState> = new Set(reportedStates)
 
-export class Term {
+export class DispatcherTerm {
   readonly watermarks: ReportWatermarks
   readonly #deps: DispatcherDeps
-  readonly #sessions: Sessions
+  readonly #sessions: WorkerSessions
   readonly #admission: RegistrationLimit
   readonly #streams = new Map<string, Stream>()
   readonly #nodes: StatusBatch<string, NodeStatus>
@@ -107,7 +107,7 @@ export class Term {
   readonly #awake: AwakeTime
   /** The nodes whose tasks this leader has recorded at a registration. */
   readonly #reported = new Set<string>()
-  readonly #contacts: Contacts
+  readonly #contacts: NodeContacts
   readonly #confirmation: LeaderConfirmation | undefined
   /** Descriptions with a field that waits for a higher level than `level`, by node. */
   readonly #withheld = new Map<
@@ -128,10 +128,10 @@ export class Term {
   constructor(deps: DispatcherDeps) {
     this.#deps = deps
     this.watermarks = new ReportWatermarks(this.#leaderMs(), () => deps.onReported?.())
-    this.#sessions = new Sessions(deps.random)
+    this.#sessions = new WorkerSessions(deps.random)
     this.#admission = new RegistrationLimit(deps.random, deps.admission)
     this.#awake = new AwakeTime(deps.clock)
-    this.#contacts = new Contacts(this.#awake)
+    this.#contacts = new NodeContacts(this.#awake)
     this.#confirmation = deps.confirm && new LeaderConfirmation({ clock: deps.clock, confirm: deps.confirm })
     this.#nodes = new StatusBatch({
       clock: deps.clock,

@@ -4,9 +4,9 @@ import type { RaftRunner, RaftRunnerStatus } from '../../raft/runner/index.js'
 import type { ControlServer } from './api/control-server.js'
 import type { ControlDeps } from './api/deps.js'
 import type { FeatureHandlers } from './api/handler-table.js'
-import type { Writer } from './api/writer.js'
+import type { CommandWriter } from './api/writer.js'
 import type { ControllerHealth } from './controllers/health.js'
-import type { Features, Hooks, ManagerFeature } from './feature.js'
+import type { FeatureHooks, Features, ManagerFeature } from './feature.js'
 import type { ManagerOptions } from './options.js'
 
 /** What every feature gets of its manager. */
@@ -14,7 +14,7 @@ export interface FeatureDeps
   extends ControlDeps,
     Pick<ManagerOptions, 'cluster' | 'dial' | 'duplicates' | 'membership' | 'pool' | 'random' | 'storage'> {
   readonly raft: RaftRunner
-  readonly writer: Writer
+  readonly writer: CommandWriter
   readonly electionMs: number
   /** Exists only once all features are built. */
   control(): ControlServer
@@ -33,7 +33,7 @@ export interface FeatureDeps
 }
 
 /** A list that has a handler for every method, an ending for every topic of problems, and every hook. */
-export type CompleteFeatures<Offers extends Hooks = Hooks> = Features & {
+export type CompleteFeatures<Offers extends FeatureHooks = FeatureHooks> = Features & {
   readonly handlers: FeatureHandlers
   readonly offers: Offers
 }

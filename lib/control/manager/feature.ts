@@ -11,15 +11,15 @@ import type { View } from '../../protocol/store/view.js'
 import type { Reconciler, TrafficOf } from '../orchestrator/index.js'
 import type { CallContext, Handlers } from './api/handlers.js'
 import type { Controller } from './controllers/leadership.js'
-import type { Finder, Found, ProblemId, Topic } from './problem-context.js'
-import type { Ending } from './problem-outcome.js'
+import type { FoundProblem, ProblemFinder, ProblemId, ProblemTopic } from './problem-context.js'
+import type { ResolutionCheck } from './problem-outcome.js'
 
 export interface ManagerFeature<Methods = object, Offers = object, Endings = object> {
   readonly handlers?: Methods
   /** Each makes a controller anew for every term in which this manager leads. */
-  readonly controllers?: readonly ((term: Term) => Controller)[]
-  readonly problems?: { readonly finders: readonly Finder[]; readonly endings: Endings }
-  /** Becomes a part of the dependencies of later features, and of `Manager.offers`. The core reads only its `Hooks`. */
+  readonly controllers?: readonly ((term: TermContext) => Controller)[]
+  readonly problems?: { readonly finders: readonly ProblemFinder[]; readonly endings: Endings }
+  /** Becomes a part of the dependencies of later features, and of `Manager.offers`. The core reads only its `FeatureHooks`. */
   readonly offers?: Offers
   /** For work that followers do too. */
   start?(): void
@@ -33,7 +33,7 @@ export interface ManagerFeature<Methods = object, Offers = object, Endings = obj
 }
 
 /** What the core, or an earlier feature, asks of a feature. The list compiles only if each hook is offered. */
-export interface Hooks {
+export interface FeatureHooks {
   /** The requests of a service's canary; known on the leader. */
   readonly trafficOf: TrafficOf
   routeCertificates(): readonly RouteCertificate[]
@@ -51,18 +51,18 @@ export interface Hooks {
   opsAfterWrite(view: View, namespace: string, service: string, spec: ServiceSpec): readonly Op[]
   /** Returns a test for the nodes that do not respond although no leader can record that. Undefined while there is a leader. */
   unrecordedSilence(): ((node: Node) => boolean) | undefined
-  openProblem(id: ProblemId): Found | undefined
+  openProblem(id: ProblemId): FoundProblem | undefined
 }
 
 /** All features of one manager. */
 export interface Features {
   readonly all: readonly ManagerFeature[]
-  readonly offers: Hooks
-  readonly endings: Record<Topic, Ending>
+  readonly offers: FeatureHooks
+  readonly endings: Record<ProblemTopic, ResolutionCheck>
 }
 
 /** What a controller gets of the term that it is made for. */
-export interface Term {
+export interface TermContext {
   readonly reconciler: Pick<Reconciler, 'placementReport'>
   /** Resolves once a majority has confirmed, after this call, that this manager still leads in this term. */
   confirm(): Promise<void>
@@ -87,7 +87,7 @@ export interface PreparedSpec {
 export function managerFeature<
   Methods extends Partial<Handlers<AnyMethod>> = object,
   Offers extends object = object,
-  Endings extends Partial<Record<Topic, Ending>> = object,
+  Endings extends Partial<Record<ProblemTopic, ResolutionCheck>> = object,
 >(feature: ManagerFeature<Methods, Offers, Endings>): ManagerFeature<Methods, Offers, Endings> {
   return feature
 }

@@ -11,7 +11,7 @@ import { levelController } from './controllers/level-controller.js'
 import { PortWatch } from './controllers/port-watch.js'
 import { rootController } from './controllers/root-controller.js'
 import { stallController } from './controllers/stall-controller.js'
-import type { Term } from './feature.js'
+import type { TermContext } from './feature.js'
 import type { FeatureDeps } from './feature-list.js'
 import type { JoinServer } from './joining/join-server.js'
 import { roleController } from './members/role-controller.js'
@@ -19,7 +19,7 @@ import { VoterController } from './members/voter-controller.js'
 import type { ManagerOptions } from './options.js'
 import { secretOpener } from './replica/secret-opener.js'
 
-export interface TermDeps extends FeatureDeps, Pick<Term, 'confirm'> {
+export interface TermDeps extends FeatureDeps, Pick<TermContext, 'confirm'> {
   readonly options: ManagerOptions
   readonly join: JoinServer
   /** Nodes whose last link was refused or reset. */
@@ -45,7 +45,7 @@ export class LeaderTerm {
     this.#deps = deps
     this.dispatcher = dispatcherOf(deps, () => this.#replan?.())
     this.reconciler = this.#newReconciler()
-    const shared: Term = { confirm, reconciler: this.reconciler, replan: () => this.#replan?.() }
+    const shared: TermContext = { confirm, reconciler: this.reconciler, replan: () => this.#replan?.() }
     const voters = new VoterController({ ...deps, votersWanted: options.votersWanted })
     this.group = new ControllerGroup(deps, [
       () => roleController({ ...deps, votes: options.votersWanted === undefined ? 'all' : 'chosen', voters }),

@@ -16,12 +16,12 @@ import { describeReason, pendingReasonOf } from '../../scheduler/index.js'
 import { isCurrent, parkedText, slotEnd } from '../orchestrator/index.js'
 import { ControlServer } from './api/control-server.js'
 import { writerOf } from './api/writer.js'
-import { type Controller, Leadership } from './controllers/leadership.js'
-import { Survey } from './dials/survey.js'
-import { Engines } from './engines/engines.js'
-import type { Hooks } from './feature.js'
+import { type Controller, LeadershipRunner } from './controllers/leadership.js'
+import { DialSurvey } from './dials/survey.js'
+import { NodeEngines } from './engines/engines.js'
+import type { FeatureHooks } from './feature.js'
 import type { CompleteFeatures, FeatureDeps } from './feature-list.js'
-import { admit, isOnRecord } from './joining/admit.js'
+import { admitLink, isOnRecord } from './joining/admit.js'
 import { foundingOps } from './joining/founding-ops.js'
 import { addressesFor, joinStringFor } from './joining/invite.js'
 import { JoinServer } from './joining/join-server.js'
@@ -30,16 +30,16 @@ import { LeaderTerm } from './leader-term.js'
 import { type DepartureDeps, giveUpVote, handOver, leaveForGood, mayLoseVote } from './members/departure.js'
 import { isRetired, knownManagers } from './members/known-managers.js'
 import { OwnVote } from './members/own-vote.js'
-import { checkDemotable, checkRemovable, type QuorumView } from './members/quorum-guard.js'
+import { checkDemotable, checkRemovable, type QuorumGuardView } from './members/quorum-guard.js'
 import { describeQuorumLoss, reportLossEveryMs } from './members/quorum-loss.js'
 import { replaceLost } from './members/replace-lost.js'
 import { voterFloor } from './members/votes.js'
-import type { Founding, ManagerOptions } from './options.js'
-import { Proxies } from './proxies.js'
+import type { FoundingRecords, ManagerOptions } from './options.js'
+import { NodeProxies } from './proxies.js'
 import { FirstElection } from './replica/first-election.js'
-import { Mesh } from './replica/mesh.js'
+import { ManagerMesh } from './replica/mesh.js'
 import type { RaftLinks } from './replica/raft-links.js'
-import { openReplica, type Replica } from './replica/replica.js'
+import { openReplica, type StoreReplica } from './replica/replica.js'
 import { secretOpener } from './replica/secret-opener.js'
 
 /** How many election timeouts a call waits for a leader. This allows for one or two split votes. */
@@ -51,27 +51,27 @@ const foundAgainMs = 500
 /** The deadline for catching up during a join. It is shorter than the time that joining nodes and clients wait. */
 const confirmMs = 2_000
 
-type FeaturesOf<Offers extends Hooks> = (deps: FeatureDeps) => CompleteFeatures<Offers>
+type FeaturesOf<Offers extends FeatureHooks> = (deps: FeatureDeps) => CompleteFeatures<Offers>
 
 /** A manager always runs Raft and the replicated tables. It runs the controllers only while it leads. */
-export class Manager<Offers extends Hooks = Hooks> {
+export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   readonly control: ControlServer
   readonly store: Store
   readonly raft: RaftRunner
   readonly links: RaftLinks
   readonly keyLinks: KeyLinks
-  readonly survey: Survey
+  readonly survey: DialSurvey
   readonly vote: OwnVote
   /** What the features offer to the peer. */
   readonly offers: Offers
   readonly #o: ManagerOptions
-  readonly #leadership: Leadership
+  readonly #leadership: LeadershipRunner
   readonly #join: JoinServer
-  readonly #mesh: Mesh
+  readonly #mesh: ManagerMesh
   readonly #firstElection: FirstElection
   readonly #deps: FeatureDeps & DepartureDeps
   readonly #features: CompleteFeatures<Offers>
-  #founding: Founding | undefined
+  #founding: FoundingRecords | undefined
   /** The last term in which this manager led. */
   #led: LeaderTerm | undefined
   /** Aborts when this manager's leadership ends. Dependants, such as local sessions, then look for the next leader. */
@@ -91,22 +91,30 @@ export class Manager<Offers extends Hooks = Hooks> {
   /** Called only after the departure, because a leader that does not know of this manager's stop leaves it its vote. */
   #stopPublishing: () => void = () => undefined
 
-  private constructor(options: ManagerOptions, { store, raft, links }: Replica, featuresOf: FeaturesOf<Offers>) {
+  private constructor(options: ManagerOptions, { store, raft, links }: StoreReplica, featuresOf: FeaturesOf<Offers>) {
     this.#o = options
     this.store = store
     this.raft = raft
     this.links = links
     this.#founding = options.founding
-    this.#leadership = new Leadership(
+    this.#leadership = new LeadershipRunner(
       (term) => this.#controllers(term),
       (error) => options.logger.error({ error: messageOf(error) }, 'a controller failed'),
       (term) => this.#notifyLeader(options.node, term),
     )
     const { node, clock, pool, managers: known } = options
-    this.#mesh = new Mesh({ node, clock, pool, links, view: () => store.view(), known, managers: () => this.#activeManagers() })
+    this.#mesh = new ManagerMesh({
+      node,
+      clock,
+      pool,
+      links,
+      view: () => store.view(),
+      known,
+      managers: () => this.#activeManagers(),
+    })
     const { tickMs } = options
     this.#firstElection = new FirstElection({ clock, tickMs, raft, reachable: () => this.#reachable() })
-    this.survey = new Survey({
+    this.survey = new DialSurvey({
       ...options,
       store,
       leaderNode: () => this.leaderNode(),
@@ -133,7 +141,10 @@ export class Manager<Offers extends Hooks = Hooks> {
   }
 
   /** @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE */
-  static async open<Offers extends Hooks>(options: ManagerOptions, featuresOf: FeaturesOf<Offers>): Promise<Manager<Offers>> {
+  static async open<Offers extends FeatureHooks>(
+    options: ManagerOptions,
+    featuresOf: FeaturesOf<Offers>,
+  ): Promise<Manager<Offers>> {
     return new Manager(options, await openReplica(options), featuresOf)
   }
 
@@ -325,7 +336,7 @@ export class Manager<Offers extends Hooks = Hooks> {
 
   /** Returns the reason, if any, to refuse a link from this authenticated peer at the agreed wire version. */
   admit(identity: Identity, version: number): SkeinError | undefined {
-    return admit(this.store.view(), identity, version)
+    return admitLink(this.store.view(), identity, version)
   }
 
   /** Resolves when leadership, membership or links may have changed, or after `waitMs`. */
@@ -399,7 +410,7 @@ export class Manager<Offers extends Hooks = Hooks> {
     })
   }
 
-  #quorumView(): QuorumView {
+  #quorumView(): QuorumGuardView {
     const { node: leader, votersWanted } = this.#o
     const working = [...this.#reachable()].filter((id) => !isStalled(this.#o.load(this.voters([id])[0] ?? '')))
     return { leader, conf: this.raft.status().conf, reachable: new Set(working), votersWanted }
@@ -525,8 +536,8 @@ export class Manager<Offers extends Hooks = Hooks> {
       raft,
       links: this.links,
       writer: writerOf(store),
-      engines: new Engines(() => store.view(), o.clock, o.sendToEngine),
-      proxies: new Proxies(() => store.view(), o.clock, o.callProxy),
+      engines: new NodeEngines(() => store.view(), o.clock, o.sendToEngine),
+      proxies: new NodeProxies(() => store.view(), o.clock, o.callProxy),
       survey: this.survey,
       features: () => this.#features,
       control: () => this.control,

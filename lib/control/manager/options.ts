@@ -15,12 +15,12 @@ import type { ProxyCaller } from '../../protocol/contract/peers/proxy.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import type { Rows, TaskRow } from '../../protocol/contract/peers/worker-rows.js'
 import type { RaftRunnerOptions } from '../../raft/runner/index.js'
-import type { DispatcherDeps, Membership } from '../dispatcher/index.js'
+import type { DispatcherDeps, MembershipView } from '../dispatcher/index.js'
 import type { ControlDeps } from './api/deps.js'
 import type { SendToEngine } from './engines/engines.js'
 
 /** The initial records of a new cluster, written by its first leader. All founders hold identical data. */
-export interface Founding {
+export interface FoundingRecords {
   readonly access: Access
   readonly members: readonly FoundingMember[]
 }
@@ -45,7 +45,7 @@ export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward
   /** Encrypts the log and snapshots, and separately the secret values inside them. */
   readonly dataKey: Uint8Array
   /** Set only on a cluster's founders, until the initial records are written. */
-  readonly founding: Founding | undefined
+  readonly founding: FoundingRecords | undefined
   /** The directory of the Raft log. Undefined keeps the log in memory. */
   readonly raftDir: string | undefined
   /** The disk that holds `raftDir`, for simulations. */
@@ -65,7 +65,7 @@ export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward
   readonly expect?: number | undefined
   readonly logger: Logger
   /** Liveness according to SWIM. If undefined, only sessions and links are used. */
-  readonly membership: Membership | undefined
+  readonly membership: MembershipView | undefined
   /** The task states that workers gossip to all managers, in addition to their session reports. */
   readonly rows: Rows<TaskRow>
   readonly watchEndpoints?: Endpoints['watch']

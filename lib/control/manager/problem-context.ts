@@ -40,7 +40,7 @@ export interface ProblemContext {
   requestsOf(service: string): { readonly requests: number; readonly errors: number }
   /** How a service's last requests ended, however long ago. Undefined if this manager has seen none. */
   lastRequestsOf(service: string): LastRequests | undefined
-  listeningOf(service: string): Listening
+  listeningOf(service: string): ListeningState
   /** The connected workers of a queue, by its key. Only the leader knows. */
   workersOf(queue: string): number | undefined
   /** Whether one of them was lately blocked for longer than its lease. */
@@ -69,15 +69,15 @@ export interface LastRequests {
 }
 
 /** What was last learnt of a service's tasks. The times are on the wall clock. */
-export type Listening = { readonly atMs: number } & (
+export type ListeningState = { readonly atMs: number } & (
   | { readonly state: 'accepted' | 'unknown' }
   | { readonly state: 'refused'; readonly why: string; readonly sinceMs: number }
 )
 
-export type Finder = (context: ProblemContext) => Iterable<Found>
+export type ProblemFinder = (context: ProblemContext) => Iterable<FoundProblem>
 
 /** The first word of a problem's id. Each topic needs an ending in a feature's `problems`. */
-export type Topic =
+export type ProblemTopic =
   | Exclude<Problem['kind'], 'unreachable'>
   | 'crashes'
   | 'container'
@@ -110,10 +110,10 @@ export type Topic =
   | 'memory'
   | 'accessKey'
   | 'backupScript'
-export type ProblemId = Topic | `${Topic}/${string}`
+export type ProblemId = ProblemTopic | `${ProblemTopic}/${string}`
 
 /** A problem before it is folded into its cause. */
-export interface Found extends Omit<Problem, 'since' | 'stale' | 'affects' | 'namespace'> {
+export interface FoundProblem extends Omit<Problem, 'since' | 'stale' | 'affects' | 'namespace'> {
   readonly id: ProblemId
   /** The namespace, also `default`. Absent for a problem of the cluster itself. */
   readonly scope?: string
@@ -142,16 +142,16 @@ export function tasksProblemId(service: string): ProblemId {
 }
 
 /** A rejected task has never run, so it has no lines. */
-export function crashOf(task: Task | undefined): Pick<Found, 'crash'> {
+export function crashOf(task: Task | undefined): Pick<FoundProblem, 'crash'> {
   if (task === undefined || !isTerminal(task.observed) || task.observed === 'rejected') return {}
   return { crash: { service: task.service, task: taskId(task), at: new Date(task.observedAtMs) } }
 }
 
 /** Joins the parts that are not empty. */
-export function joined(...parts: readonly (string | false | undefined)[]): string {
+export function joinNonEmpty(...parts: readonly (string | false | undefined)[]): string {
   return parts.filter(Boolean).join('; ')
 }
 
-export function counted(count: number, noun: string): string {
+export function pluralize(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
 }

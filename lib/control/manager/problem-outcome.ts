@@ -6,25 +6,27 @@ import type { Service as PublicService } from '../../protocol/contract/service-s
 import { presentService } from './api/present/present.js'
 import { nodeProblemId, type ProblemContext } from './problem-context.js'
 
-export type End = { readonly is: 'recovered' } | { readonly is: 'closed'; readonly reason: string }
+export type ProblemResolution = { readonly is: 'recovered' } | { readonly is: 'closed'; readonly reason: string }
 /** `cause` is the id of the problem that keeps skein from knowing. */
-export type ProblemOutcome = End | { readonly is: 'unknown'; readonly why: string; readonly cause?: string | undefined }
+export type ProblemOutcome =
+  | ProblemResolution
+  | { readonly is: 'unknown'; readonly why: string; readonly cause?: string | undefined }
 
 /**
  * Evaluates a problem that was listed, and is not found now. A new leader has only the webhook's notice, so an ending gets no more.
  * @param subject The problem's id after its topic.
  */
-export type Ending = (context: ProblemContext, subject: string, sinceMs: number) => ProblemOutcome
+export type ResolutionCheck = (context: ProblemContext, subject: string, sinceMs: number) => ProblemOutcome
 
 export const recovered: ProblemOutcome = { is: 'recovered' }
 /** A problem that stays unknown for this long is closed. It covers a night without visitors. */
 export const unknownMsMax = 86_400_000
 
-export function closed(reason: string): ProblemOutcome {
+export function closedBecause(reason: string): ProblemOutcome {
   return { is: 'closed', reason }
 }
 
-export function unknown(why: string, cause?: string): ProblemOutcome {
+export function unknownBecause(why: string, cause?: string): ProblemOutcome {
   return { is: 'unknown', why, cause }
 }
 
@@ -46,10 +48,12 @@ export function nodeOutcome(
   evaluate: (node: Node) => ProblemOutcome,
 ): ProblemOutcome {
   const node = view.node(id)
-  if (node === undefined) return closed('the node was removed')
+  if (node === undefined) return closedBecause('the node was removed')
   if (isRetired(node))
-    return closed(`${node.name} is down, and ${node.availability === 'drain' ? 'drained' : 'not expected back'}`)
-  return node.state === 'ready' && !isSilent(node) ? evaluate(node) : unknown(`${node.name} does not respond`, nodeProblemId(id))
+    return closedBecause(`${node.name} is down, and ${node.availability === 'drain' ? 'drained' : 'not expected back'}`)
+  return node.state === 'ready' && !isSilent(node)
+    ? evaluate(node)
+    : unknownBecause(`${node.name} does not respond`, nodeProblemId(id))
 }
 
 /** Calls `evaluate` only for a service that exists and is not switched off. A sleeping service still has to serve. */
@@ -59,10 +63,10 @@ export function serviceOutcome(
   evaluate: (presented: PublicService, service: Service) => ProblemOutcome,
 ): ProblemOutcome {
   const service = view.service(id)
-  if (service === undefined) return closed('the service was removed')
-  if (service.stopped !== undefined) return closed('the service was stopped')
+  if (service === undefined) return closedBecause('the service was removed')
+  if (service.stopped !== undefined) return closedBecause('the service was stopped')
   const presented = presentService(view, service)
-  return isSwitchedOff(presented) ? closed('the service was scaled to 0') : evaluate(presented, service)
+  return isSwitchedOff(presented) ? closedBecause('the service was scaled to 0') : evaluate(presented, service)
 }
 
 export function isSwitchedOff({ desired, asleep, job }: PublicService): boolean {

@@ -29,7 +29,7 @@ const responseSchema = v.object({
 })
 
 /** The leader's access to the proxies of the nodes. A failed request is returned as the node's `problem`. */
-export class Proxies {
+export class NodeProxies {
   readonly #view: () => View
   readonly #clock: Clock
   readonly #send: ProxyCaller

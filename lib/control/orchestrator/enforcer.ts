@@ -15,7 +15,7 @@ import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'
 import { maySuit, type SpecReader, specReader } from '../../scheduler/index.js'
 import { fencesItself } from './fencing.js'
-import { nothing, type PlanStep } from './plan.js'
+import { emptyStep, type PlanStep } from './plan.js'
 import { movableFromStalled } from './stalled-nodes.js'
 import { isMeantToRun, isMigrating, isServing, movesWithinBudget } from './task-predicates.js'
 
@@ -28,7 +28,7 @@ export function* planEnforcement(view: View): Generator<PlanStep, void> {
     if (unstarted.length > 0) yield { ops: [{ op: 'tasks.desire', tasks: unstarted, desired: 'shutdown' }], wakeAtMs: undefined }
     if (node.state !== 'ready' || node.availability !== 'active') continue
     if (isInOrder(view, node, specOf)) {
-      yield nothing
+      yield emptyStep
       continue
     }
     const out = displaced(view, node, specOf)

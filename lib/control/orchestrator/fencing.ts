@@ -11,7 +11,7 @@ import type { View } from '../../protocol/store/view.js'
  * Milliseconds since this leader last replied to the node, or since its term began.
  * Measured on the monotonic clock, because the wall clock can jump.
  */
-export interface Silence {
+export interface NodeSilence {
   (node: string): number
   /** True until the node has reported its tasks to this leader. Until then the tables may be out of date about them. */
   readonly isUnreported?: (node: string) => boolean
@@ -20,7 +20,7 @@ export interface Silence {
 }
 
 /** Treats every node as just contacted, so a task counts as stopped only when its node reports that. */
-export const noSilence: Silence = () => 0
+export const noSilence: NodeSilence = () => 0
 
 /** The largest relative clock drift assumed. A quartz clock drifts about a thousandth as much. */
 const clockDriftMax = 0.01
@@ -40,7 +40,7 @@ export function fencesItself(view: View, task: Task): boolean {
 }
 
 /** Milliseconds until the task has certainly stopped if its node stays silent. 0 if it has stopped or is not self-fencing. */
-export function fencedInMs(view: View, task: Task, silence: Silence): number {
+export function fencedInMs(view: View, task: Task, silence: NodeSilence): number {
   if (task.node === undefined || isReportedEnded(view, task)) return 0
   const spec = view.spec(task.service, task.specVersion)?.task
   if (spec?.selfFenceAfterMs === undefined) return 0
@@ -59,7 +59,7 @@ function isReportedEnded(view: View, { observed, node }: Task): boolean {
  * The time by which all these tasks have certainly stopped, or -Infinity if they already have.
  * Each contact with a task's node postpones this time, until the node reports the task's end.
  */
-export function fencedUntilMs(view: View, tasks: readonly Task[], silence: Silence, nowMs: number): number {
+export function fencedUntilMs(view: View, tasks: readonly Task[], silence: NodeSilence, nowMs: number): number {
   const inMs = tasks.reduce((most, task) => Math.max(most, fencedInMs(view, task, silence)), 0)
   return inMs === 0 ? Number.NEGATIVE_INFINITY : nowMs + inMs
 }

@@ -3,14 +3,14 @@
 import { earlier } from '../../base/clock.js'
 import { isTerminal, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
-import { fencedUntilMs, type Silence } from './fencing.js'
+import { fencedUntilMs, type NodeSilence } from './fencing.js'
 import { delayAfterQuarantineMs, isQuarantined } from './node-death.js'
 import { TaskChanges } from './plan.js'
 import { startsAtMs } from './restart.js'
 import type { RolloutContext } from './rollout/context.js'
 import { versionFor } from './rollout/next-version.js'
-import type { Moves } from './rollout/replacement.js'
-import type { Occupancy, Slot } from './slots.js'
+import type { ReplacementPlan } from './rollout/replacement.js'
+import type { Slot, SlotOccupancy } from './slots.js'
 import { isAway, isMeantToRun, mustLeave } from './task-predicates.js'
 import type { SlotState } from './update.js'
 
@@ -18,11 +18,11 @@ export class SlotFiller {
   readonly changes = new TaskChanges()
   wakeAtMs: number | undefined
   readonly #context: RolloutContext
-  readonly #silence: Silence
+  readonly #silence: NodeSilence
   readonly #replaced: ReadonlySet<Task>
-  readonly #takenOver: Moves['takenOver']
+  readonly #takenOver: ReplacementPlan['takenOver']
 
-  constructor(context: RolloutContext, silence: Silence, { begun, stopped, replaced, takenOver }: Moves) {
+  constructor(context: RolloutContext, silence: NodeSilence, { begun, stopped, replaced, takenOver }: ReplacementPlan) {
     this.#context = context
     this.#silence = silence
     this.#replaced = new Set(replaced)
@@ -123,7 +123,7 @@ export function startAfterQuarantine(view: View, slot: Slot, task: Task, nowMs: 
  * A task on a down node keeps its desired state until a replacement runs or the slot is finished.
  * If no replacement is allowed, the task keeps that state indefinitely.
  */
-function mayComeBack(occupancy: Occupancy, task: Task): boolean {
+function mayComeBack(occupancy: SlotOccupancy, task: Task): boolean {
   if (occupancy.state === 'ended') return occupancy.last === task || occupancy.decision.kind === 'exhausted'
   return occupancy.state === 'empty' || (occupancy.state === 'filled' && occupancy.task.observed !== 'running')
 }

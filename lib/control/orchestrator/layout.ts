@@ -4,18 +4,18 @@ import { levelOf } from '../../model/level.js'
 import type { Task } from '../../model/tasks/task.js'
 import { parkedBeside } from './autoscale/parking.js'
 import { globalSlots } from './global.js'
-import { inSteps, nothing, type PlanStep } from './plan.js'
+import { emptyStep, inSteps, type PlanStep } from './plan.js'
 import type { RolloutContext } from './rollout/context.js'
-import { noneResting, type Resting, surveyOf } from './rollout/resting.js'
+import { noneResting, type RestingSlots, surveyOf } from './rollout/resting.js'
 import { slotStateOf } from './rollout/slot-state.js'
 import { retainedSlotsOf } from './shrink.js'
 import { occupancyOf, slotAt, slotsOf } from './slots.js'
 import type { SlotState } from './update.js'
 
-export interface Layout {
+export interface SlotLayout {
   /** The slots that are not in `resting`, by number. New slots are vacant. */
   readonly slotStates: readonly SlotState[]
-  readonly resting: Resting
+  readonly resting: RestingSlots
   /** The tasks of slots that the service no longer has. */
   readonly surplus: readonly Task[]
   /** Set while a scale-down has not yet chosen its slots. */
@@ -23,7 +23,7 @@ export interface Layout {
 }
 
 /** Reads only the slots in which something happens, unless the number of slots has to change. */
-export function* layoutOf(context: RolloutContext): Generator<PlanStep, Layout> {
+export function* layoutOf(context: RolloutContext): Generator<PlanStep, SlotLayout> {
   const { view, service, spec } = context
   if (spec.mode.isGlobal || context.canary !== undefined) return yield* fullLayoutOf(context)
   const { resting, restless } = surveyOf(context)
@@ -39,7 +39,7 @@ export function* layoutOf(context: RolloutContext): Generator<PlanStep, Layout> 
 }
 
 /** Reads every slot. It leads to the same plan as `layoutOf`. */
-export function* fullLayoutOf(context: RolloutContext): Generator<PlanStep, Layout> {
+export function* fullLayoutOf(context: RolloutContext): Generator<PlanStep, SlotLayout> {
   const { view, service, spec, nowMs } = context
   const hasReplacements = levelOf(view.cluster) >= 3
   const all: SlotState[] = []
@@ -48,9 +48,9 @@ export function* fullLayoutOf(context: RolloutContext): Generator<PlanStep, Layo
   )
   if (spec.mode.isGlobal) return { ...globalSlots(view, spec, all), resting: noneResting }
   const taken = all.filter(({ occupancy }) => occupancy.state !== 'vacant')
-  yield nothing
+  yield emptyStep
   const { slotStates: retained, undecidedUntilMs } = yield* retainedSlotsOf(context, taken)
-  yield nothing
+  yield emptyStep
   const surplus: Task[] = []
   if (retained.length < taken.length) {
     const stays = new Set(retained)

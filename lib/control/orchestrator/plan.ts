@@ -14,7 +14,7 @@ export interface PlanStep {
 /** Pure: reads the view lazily, one service or one bounded piece per step. */
 export type Planner = (view: View, nowMs: number) => Iterable<PlanStep>
 
-export const nothing: PlanStep = { ops: [], wakeAtMs: undefined }
+export const emptyStep: PlanStep = { ops: [], wakeAtMs: undefined }
 
 /** Slots or tasks examined between two steps: some milliseconds of work. */
 const itemsPerStep = 2_000
@@ -24,7 +24,7 @@ export function* inSteps<Item>(items: Iterable<Item>, visit: (item: Item) => unk
   let visited = 0
   for (const item of items) {
     visit(item)
-    if (++visited % itemsPerStep === 0) yield nothing
+    if (++visited % itemsPerStep === 0) yield emptyStep
   }
 }
 

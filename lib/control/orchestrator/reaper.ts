@@ -11,8 +11,8 @@ import { taskStatus } from '../../model/tasks/task-status.js'
 import { foldersReadBy } from '../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { speaksAgainstNode } from '../../scheduler/index.js'
-import { fencedInMs, noSilence, type Silence } from './fencing.js'
-import { inSteps, leftoversOf, nothing, type PlanStep } from './plan.js'
+import { fencedInMs, type NodeSilence, noSilence } from './fencing.js'
+import { emptyStep, inSteps, leftoversOf, type PlanStep } from './plan.js'
 import { countsAsAttempt } from './restart.js'
 import { runsToKeep } from './rollout/completed-runs.js'
 import { type Slot, slotAt, slotsOf } from './slots.js'
@@ -24,7 +24,7 @@ export const orphanAfterMs = 24 * 60 * 60_000
 export const missedForMs = 60 * 60_000
 
 /** Plans every service, then tasks of removed services, then nodes that are long down. */
-export function* planReaping(view: View, nowMs: number, silence: Silence = noSilence): Generator<PlanStep, void> {
+export function* planReaping(view: View, nowMs: number, silence: NodeSilence = noSilence): Generator<PlanStep, void> {
   const history = view.cluster?.settings.taskHistory ?? defaultClusterSettings.taskHistory
   for (const id of Array.from(view.services(), (service) => service.id)) {
     if (!hasSlotsToTidy(view, id, history)) continue
@@ -35,14 +35,14 @@ export function* planReaping(view: View, nowMs: number, silence: Silence = noSil
     yield* inSteps(slotsToTidy(view, id, history), (slot) =>
       gone.push(...forgettable(view, slotAt(view, id, slot), spec, history)),
     )
-    yield nothing
+    yield emptyStep
     if (gone.length === 0) continue
     const slots: Slot[] = []
     if (gone.some((task) => task.specVersion === service.specVersion && speaksAgainstNode(task)))
       yield* inSteps(slotsOf(view, id), (slot) => slots.push(slot))
     const settledAtMs = settlesAtMs(slots)
     const tried = settledAtMs <= nowMs ? new Set() : failurePerNode(slots, service.specVersion)
-    yield nothing
+    yield emptyStep
     // The task that stopped the last rollout stays for its logs.
     const culprit = view.taskById(service.rollout?.failedTask ?? '')
     const isRetained = (task: Task): boolean => tried.has(task) || (task === culprit && task.desired !== 'remove')
@@ -132,7 +132,7 @@ function failurePerNode(slots: readonly Slot[], specVersion: number): ReadonlySe
 }
 
 /** Orphans a node's tasks after `orphanAfterMs`. Until then the node may return and report their states. */
-function planOrphans(view: View, id: string, nowMs: number, silence: Silence): PlanStep {
+function planOrphans(view: View, id: string, nowMs: number, silence: NodeSilence): PlanStep {
   const node = view.node(id)
   if (node === undefined || node.state !== 'down') return { ops: [], wakeAtMs: undefined }
   const tasks = [...view.tasksOfNode(id)].filter((task) => !isTerminal(task.observed))

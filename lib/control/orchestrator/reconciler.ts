@@ -15,7 +15,7 @@ import type { View } from '../../protocol/store/view.js'
 import { type PlacementReport, placementSteps, reportKeyOf, summaryOf } from '../../scheduler/index.js'
 import { chunksOf, planChunkBytesMax, sizeOf, taskOpsMax } from './chunks.js'
 import { planEnforcement } from './enforcer.js'
-import { noSilence, type Silence } from './fencing.js'
+import { type NodeSilence, noSilence } from './fencing.js'
 import { planJobRuns } from './jobs/plan-runs.js'
 import { deathsText } from './node-death.js'
 import type { PlanStep } from './plan.js'
@@ -39,7 +39,7 @@ export interface ReconcilerDeps {
   /** The leader's time, which never goes back. See `protocol/store/leader-time`. */
   readonly time: { now(): number }
   /** How long each node has been out of contact. Default: `noSilence`. */
-  readonly silence?: Silence
+  readonly silence?: NodeSilence
   /** The requests of canaries. `onChange` must also report a change of these counts. */
   readonly traffic?: TrafficOf
   /** True for a binding whose next scheduled snapshot has to wait for an off-site backup. */

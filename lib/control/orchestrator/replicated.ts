@@ -17,18 +17,18 @@ import { portWaitOf } from '../../protocol/store/resources/service/port-wait.js'
 import { stopOf } from '../../protocol/store/resources/service/stopped.js'
 import type { View } from '../../protocol/store/view.js'
 import { parkingOps } from './autoscale/parking.js'
-import { noSilence, type Silence } from './fencing.js'
+import { type NodeSilence, noSilence } from './fencing.js'
 import { SlotFiller } from './fill.js'
 import { planJob } from './jobs/plan-job.js'
-import { type Layout, layoutOf } from './layout.js'
+import { layoutOf, type SlotLayout } from './layout.js'
 import { inSteps, leftoversOf, type PlanStep } from './plan.js'
-import { decideCanary, type Traffic, type TrafficOf } from './rollout/canary-decision.js'
+import { type CanaryTraffic, decideCanary, type TrafficOf } from './rollout/canary-decision.js'
 import { canariesOf } from './rollout/canary-tasks.js'
 import type { RolloutContext } from './rollout/context.js'
 import { decideRollout, noRolloutDecision, type RolloutDecision } from './rollout/decision.js'
 import { planDrains, strandedOps } from './rollout/drain.js'
 import { planProof } from './rollout/proof.js'
-import { type Moves, nextMoves, noMoves } from './rollout/replacement.js'
+import { nextMoves, noMoves, type ReplacementPlan } from './rollout/replacement.js'
 import { isResting, skippedPlans } from './rollout/resting-service.js'
 import { SlotSummary } from './rollout/slot-summary.js'
 import { trialOf, trialOps } from './rollout/trial-slots.js'
@@ -37,13 +37,13 @@ import { reportWaitOf } from './shrink.js'
 import { passesDependencies, startGateAt, startGateOf } from './start-conditions.js'
 import { planCancelled, planStarted, planStopped } from './stopping.js'
 import { TaskRanking } from './stops/task-ranking.js'
-import { Freshness, nextReplacements } from './update.js'
+import { nextReplacements, TaskFreshness } from './update.js'
 
 /** Plans each service in turn, then ends overdue drains and removes the tasks of services that are gone. */
 export function* planServices(
   view: View,
   nowMs: number,
-  silence: Silence = noSilence,
+  silence: NodeSilence = noSilence,
   traffic?: TrafficOf,
 ): Generator<PlanStep, void> {
   function* planFully(service: Service): Generator<PlanStep, void> {
@@ -85,9 +85,9 @@ export function* planService(
   view: View,
   service: Service,
   nowMs: number,
-  silence: Silence,
+  silence: NodeSilence,
   readLayout = layoutOf,
-  traffic?: Traffic,
+  traffic?: CanaryTraffic,
 ): Generator<PlanStep, void> {
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined) return
@@ -109,7 +109,7 @@ export function* planService(
     policy: ranking.policy,
     ranking,
     reports,
-    freshness: new Freshness(view, service, spec),
+    freshness: new TaskFreshness(view, service, spec),
   }
   const context = { ...baseContext, trial: yield* trialOf(baseContext) }
   const layout = yield* readLayout(context)
@@ -145,16 +145,16 @@ export function* planService(
 }
 
 interface Steering {
-  readonly moves: Moves
+  readonly moves: ReplacementPlan
   readonly decision: RolloutDecision
   readonly surplus?: readonly Task[] | undefined
 }
 
 function* steer(
   context: RolloutContext,
-  { slotStates, resting, undecidedUntilMs }: Layout,
-  silence: Silence,
-  traffic: Traffic | undefined,
+  { slotStates, resting, undecidedUntilMs }: SlotLayout,
+  silence: NodeSilence,
+  traffic: CanaryTraffic | undefined,
 ): Generator<PlanStep, Steering> {
   const summary = new SlotSummary(context, resting)
   yield* inSteps(slotStates, (slotState) => summary.add(slotState))
@@ -184,13 +184,13 @@ function* steer(
 }
 
 /** Below level 3 an older manager may lead next, so an update must proceed as that release would do it. */
-function steerWithoutRecord({ view, service, spec, nowMs }: RolloutContext, layout: Layout): Steering {
+function steerWithoutRecord({ view, service, spec, nowMs }: RolloutContext, layout: SlotLayout): Steering {
   if (layout.undecidedUntilMs !== undefined) return { moves: noMoves, decision: noRolloutDecision }
   const slotStates = layout.slotStates.filter(({ occupancy }) => occupancy.state !== 'vacant')
   const retained =
     spec.placement.maxPerNode > 0
       ? new Set(slotStates.flatMap(({ occupancy }) => (occupancy.state === 'filled' ? [occupancy.task] : [])))
       : undefined
-  const { tasks, wakeAtMs } = nextReplacements(slotStates, new Freshness(view, service, spec, retained), nowMs)
+  const { tasks, wakeAtMs } = nextReplacements(slotStates, new TaskFreshness(view, service, spec, retained), nowMs)
   return { moves: { ...noMoves, replaced: tasks }, decision: { ...noRolloutDecision, wakeAtMs } }
 }

@@ -8,11 +8,11 @@ import type { Service } from '../../model/spec/service.js'
 import { awaitsReport, inheritedMs } from '../../model/tasks/reports.js'
 import { hasFailed, settledMs, type Task } from '../../model/tasks/task.js'
 import { hasSlotData } from './autoscale/parking.js'
-import { inSteps, nothing, type PlanStep } from './plan.js'
+import { emptyStep, inSteps, type PlanStep } from './plan.js'
 import type { RolloutContext } from './rollout/context.js'
 import { ableTasks, type Slot } from './slots.js'
 import { type TaskRanking, taskTier } from './stops/task-ranking.js'
-import { unreported, waitText } from './stops/uncertainty.js'
+import { nodeUnreported, waitText } from './stops/uncertainty.js'
 import { isServing } from './task-predicates.js'
 import type { SlotState } from './update.js'
 
@@ -59,7 +59,7 @@ export function* retainedSlotsOf(context: RolloutContext, taken: readonly SlotSt
     const undecidedUntilMs = Math.min(provenAtMs, service.updatedAtMs + provenMs)
     if (undecidedUntilMs > nowMs) return { slotStates: taken, undecidedUntilMs }
   }
-  yield nothing
+  yield emptyStep
   const stays = new Set(retained)
   return { slotStates: taken.filter((slotState) => stays.has(slotState)), undecidedUntilMs: undefined }
 }
@@ -79,7 +79,7 @@ export function reportWaitOf(ranking: TaskRanking): { readonly untilMs: number; 
     return undefined
   for (const [node] of running.filter(([id]) => isLate(ranking, id))) {
     const task = [...view.tasksOfNode(node)].find((each) => each.service === service.id && isServing(each))
-    const uncertainty = task && (ranking.uncertaintyOf(task) ?? unreported)
+    const uncertainty = task && (ranking.uncertaintyOf(task) ?? nodeUnreported)
     if (task !== undefined && uncertainty?.isBrief) return { untilMs, reason: waitText(view, task, uncertainty) }
   }
   return undefined

@@ -8,7 +8,7 @@ import { occupancyOf } from './slots.js'
 /** The final task of a slot. */
 export interface SlotEnd {
   readonly task: Task
-  /** `finished`: the task completed and need not run again. `exhausted`: the restart policy allows no more attempts. */
+  /** `finished`: the task completed and need not run again. `exhaustedTask`: the restart policy allows no more attempts. */
   readonly kind: 'finished' | 'exhausted'
   /** A human-readable reason, such as `3 of 3 restarts used up`. */
   readonly reason: string
@@ -27,7 +27,7 @@ export function slotEnd(view: View, service: string, slot: number): SlotEnd | un
 }
 
 /** The failing task of a slot whose restarts are used up, for ERR_SKEIN_TASKS_EXHAUSTED. @param service Service id. */
-export function exhausted(view: View, service: string, slot: number): Task | undefined {
+export function exhaustedTask(view: View, service: string, slot: number): Task | undefined {
   const end = slotEnd(view, service, slot)
   return end?.kind === 'exhausted' ? end.task : undefined
 }

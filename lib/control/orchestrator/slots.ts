@@ -15,7 +15,7 @@ export interface Slot {
 }
 
 /** The state of a slot, which decides the orchestrator's next action. */
-export type Occupancy =
+export type SlotOccupancy =
   /** The slot has no tasks, or only tasks marked for removal. Its number is free. */
   | { readonly state: 'vacant' }
   /** The slot has a task that should run and still can. */
@@ -70,7 +70,7 @@ export function ableTasks(view: View, tasks: readonly Task[]): readonly Task[] {
   })
 }
 
-export function occupancyOf(view: View, slot: Slot, service: Service, spec: ResolvedServiceSpec, nowMs: number): Occupancy {
+export function occupancyOf(view: View, slot: Slot, service: Service, spec: ResolvedServiceSpec, nowMs: number): SlotOccupancy {
   const finished = finishedBeforeRollback(view, service, slot.tasks)
   if (finished !== undefined)
     return {

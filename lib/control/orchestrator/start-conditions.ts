@@ -19,7 +19,7 @@ import type { View } from '../../protocol/store/view.js'
 import { desiredOf, isIdle } from './global.js'
 import { runningMigrationOf } from './jobs/migration.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
-import { isSkipped, outcomeOf, type Run, runOf } from './jobs/run.js'
+import { isSkipped, outcomeOf, runOf, type ServiceRun } from './jobs/run.js'
 import { isSameProgram } from './program.js'
 import { hasRunPeriodically } from './rollout/completed-runs.js'
 import { policyOf } from './rollout/policy.js'
@@ -186,7 +186,7 @@ function conditionGate(view: View, other: Service, condition: Required<Dependenc
 }
 
 /** The service whose manual canary holds this dependency back: the dependency itself, or one that it waits for. */
-function canaryAhead(view: View, run: Run, seen: Seen): string | undefined {
+function canaryAhead(view: View, run: ServiceRun, seen: Seen): string | undefined {
   const { service } = run
   const canary = openCanaryOf(service)
   if (canary?.stage === 'watching' && canary.promote === 'manual' && isUnderWay(service.rollout)) return service.spec.name
@@ -195,14 +195,14 @@ function canaryAhead(view: View, run: Run, seen: Seen): string | undefined {
 }
 
 /** A condition must hold for every slot of the dependency's current version, as in Compose. */
-function meets(view: View, run: Run, condition: Required<Dependency>['condition']): boolean {
+function meets(view: View, run: ServiceRun, condition: Required<Dependency>['condition']): boolean {
   if (condition === 'service_completed_successfully') return outcomeOf(run).state === 'succeeded'
   const isUp = (task: Task): boolean => {
     if (condition === 'service_healthy') return task.observed === 'running' && !isFailing(task)
     // A task with a health check stays `starting` until it is healthy, and with a ready check until it is ready.
     return task.observed === 'running' || (task.observed === 'starting' && (reportedDeadlineMs(task) > 0 || isUnready(task)))
   }
-  const isMet = ({ slot, occupancy }: Run['active'][number]): boolean =>
+  const isMet = ({ slot, occupancy }: ServiceRun['active'][number]): boolean =>
     (occupancy.state === 'filled' && isUp(occupancy.task)) || hasRunPeriodically(view, run.service, run.spec, slot.tasks)
   return run.waiting.length === 0 && run.active.every(isMet)
 }
@@ -221,14 +221,14 @@ function waitingForData(view: View, { id }: Service): Task | undefined {
 }
 
 /** True if the dependency is paused, lacks a node, or may keep failing without end. */
-function hasProblem(view: View, { service, spec }: Run): boolean {
+function hasProblem(view: View, { service, spec }: ServiceRun): boolean {
   const { failures, pendingCount } = view.taskCounts(service.id)
   if (service.rollout?.phase === 'paused' || pendingCount > 0) return true
   return spec.restart.attemptsMax === 0 && [...failures].some(({ specVersion }) => specVersion === service.specVersion)
 }
 
 /** The dependency's own gate, so that a failure reaches all services that wait behind it. */
-function gateAhead(view: View, { service, spec }: Run, seen: Seen): StartGate {
+function gateAhead(view: View, { service, spec }: ServiceRun, seen: Seen): StartGate {
   const known = seen.get(service.id)
   if (known !== undefined || seen.size >= servicesAheadMax) return known ?? open
   // Two concurrent writes can close a cycle that neither of them saw.

@@ -44,7 +44,7 @@ export function lostItsNode(view: View, task: Task): boolean {
 }
 
 /** A task, or a share of tasks. */
-export type Placed = Pick<Task, 'service' | 'specVersion' | 'node'>
+export type PlacedTask = Pick<Task, 'service' | 'specVersion' | 'node'>
 
 /** True if the task runs and is not being stopped. */
 export function isServing({ observed, desired }: Task): boolean {
@@ -72,13 +72,13 @@ export function isMigrating(view: View, task: Task): boolean {
   return hasStarted && runsMigration(view, task)
 }
 
-export function isOfGlobalService(view: View, { service, specVersion }: Placed): boolean {
+export function isOfGlobalService(view: View, { service, specVersion }: PlacedTask): boolean {
   const mode = view.spec(service, specVersion)?.mode
   return mode?.isGlobal === true && mode.job === undefined
 }
 
 /** True for a stateless replica whose host is shutting down. All other tasks run until their peer stops them. */
-export function leavesAtShutdown(view: View, task: Placed): boolean {
+export function leavesAtShutdown(view: View, task: PlacedTask): boolean {
   const node = view.node(task.node ?? '')
   if (node?.shutdownAtMs === undefined || node.state === 'down' || !isReplica(view, task)) return false
   if (task.specVersion <= (view.service(task.service)?.imageVolumesVersion ?? 0)) return false
@@ -87,7 +87,7 @@ export function leavesAtShutdown(view: View, task: Placed): boolean {
 }
 
 /** True if a running task has to move by a replacement: its node is drained, shuts down, or no longer suits a service with a budget. */
-export function mustLeave(view: View, task: Placed): boolean {
+export function mustLeave(view: View, task: PlacedTask): boolean {
   if (leavesAtShutdown(view, task)) return true
   const node = view.node(task.node ?? '')
   if (node?.availability !== 'active') return node?.drain !== undefined && !runsMigration(view, task)
@@ -96,12 +96,12 @@ export function mustLeave(view: View, task: Placed): boolean {
   )
 }
 
-export function movesWithinBudget(view: View, task: Placed): boolean {
+export function movesWithinBudget(view: View, task: PlacedTask): boolean {
   return view.service(task.service)?.spec.availability !== undefined && isReplica(view, task)
 }
 
 /** Global tasks never move, and the task of a job or a migration must not run twice. */
-function isReplica(view: View, { service, specVersion }: Placed): boolean {
+function isReplica(view: View, { service, specVersion }: PlacedTask): boolean {
   const mode = view.spec(service, specVersion)?.mode
   return mode !== undefined && !mode.isGlobal && mode.job === undefined && !runsMigration(view, { service })
 }

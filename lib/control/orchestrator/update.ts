@@ -21,8 +21,8 @@ import {
   rulesForStaying,
 } from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'
-import type { Occupancy, Slot } from './slots.js'
-import { endedByItself, type Placed } from './task-predicates.js'
+import type { Slot, SlotOccupancy } from './slots.js'
+import { endedByItself, type PlacedTask } from './task-predicates.js'
 import { ViewCache } from './view-cache.js'
 
 /** A slot that lost its node and finds no other within this time no longer blocks updates. */
@@ -37,7 +37,7 @@ export const trialAfterFailureMs = 30_000
 /** A slot and its state. */
 export interface SlotState {
   readonly slot: Slot
-  readonly occupancy: Occupancy
+  readonly occupancy: SlotOccupancy
   /** The node to which the slot of a global service is pinned. */
   readonly node?: string
   /** The task that is to take over from the slot's running task. */
@@ -45,7 +45,7 @@ export interface SlotState {
 }
 
 /** Decides which tasks are outdated. Caches its comparisons, so an instance is valid for one plan. */
-export class Freshness {
+export class TaskFreshness {
   readonly #view: View
   readonly #service: Service
   readonly #spec: ResolvedServiceSpec
@@ -68,7 +68,7 @@ export class Freshness {
   }
 
   /** The rule of affinity for which a task has to move. A follower stays where it is while the other service runs nowhere. */
-  brokenRule({ node, specVersion, observed }: Placed & Partial<Pick<Task, 'observed'>>): Rule | undefined {
+  brokenRule({ node, specVersion, observed }: PlacedTask & Partial<Pick<Task, 'observed'>>): Rule | undefined {
     if (node === undefined || (observed !== undefined && isTerminal(observed))) return undefined
     const isLeftAlone = ({ service, nodes }: Rule): boolean =>
       nodes.size === 0 && this.#view.spec(this.#service.id, specVersion)?.placement.with?.includes(service) === true
@@ -80,7 +80,7 @@ export class Freshness {
    * A task that breaks a rule of affinity is outdated too, so that it moves as in an update: within the budget, and only if it fits.
    * Changing only the restart policy replaces no task, because that policy is always read from the current spec.
    */
-  isCurrent(task: Placed & Partial<Pick<Task, 'observed'>>): boolean {
+  isCurrent(task: PlacedTask & Partial<Pick<Task, 'observed'>>): boolean {
     if (this.#rules.length > 0 && this.brokenRule(task) !== undefined) return false
     if (task.specVersion === this.#service.specVersion) return true
     const node = task.node === undefined ? undefined : this.#view.node(task.node)
@@ -156,26 +156,26 @@ export function isCurrent(view: View, task: Task): boolean {
   return freshnessOf(view, task.service)?.isCurrent(task) ?? false
 }
 
-const cache = new ViewCache<Freshness | undefined>()
+const cache = new ViewCache<TaskFreshness | undefined>()
 
 /** Takes a service id. Returns undefined if the service is gone. */
-export function freshnessOf(view: View, id: string): Freshness | undefined {
+export function freshnessOf(view: View, id: string): TaskFreshness | undefined {
   return cache.get(view, id, () => {
     const service = view.service(id)
     const spec = service && view.spec(id, service.specVersion)
-    return service && spec && new Freshness(view, service, spec)
+    return service && spec && new TaskFreshness(view, service, spec)
   })
 }
 
-export interface Replacements {
+export interface DueReplacements {
   /** The tasks to replace now. */
   readonly tasks: readonly Task[]
   /** When more tasks may become replaceable even if the view stays the same. */
   readonly wakeAtMs: number | undefined
 }
 
-export function nextReplacements(slotStates: readonly SlotState[], freshness: Freshness, nowMs: number): Replacements {
-  const outdated: Extract<Occupancy, { readonly state: 'filled' }>[] = []
+export function nextReplacements(slotStates: readonly SlotState[], freshness: TaskFreshness, nowMs: number): DueReplacements {
+  const outdated: Extract<SlotOccupancy, { readonly state: 'filled' }>[] = []
   for (const { occupancy } of slotStates)
     if (occupancy.state === 'filled' && !freshness.isCurrent(occupancy.task)) outdated.push(occupancy)
   const idle = outdated.filter((each) => isDown(each) && freshness.canReplace(each.task)).map(({ task }) => task)
@@ -193,7 +193,7 @@ export function nextReplacements(slotStates: readonly SlotState[], freshness: Fr
  * therefore affects few slots, while a large service still updates quickly. After a failure the update waits for
  * `trialAfterFailureMs`.
  */
-function trialUntilMs(slotStates: readonly SlotState[], freshness: Freshness, nowMs: number): number {
+function trialUntilMs(slotStates: readonly SlotState[], freshness: TaskFreshness, nowMs: number): number {
   let proved = 0
   let failedUntilMs = Number.NEGATIVE_INFINITY
   const onTrial: number[] = []
@@ -214,7 +214,7 @@ function trialUntilMs(slotStates: readonly SlotState[], freshness: Freshness, no
 }
 
 /** True if the slot should run but does not, which blocks an update. A slot that ended by losing its node does not count. */
-function isDown(occupancy: Occupancy): boolean {
+function isDown(occupancy: SlotOccupancy): boolean {
   if (occupancy.state === 'filled') return occupancy.task.observed !== 'running' || occupancy.task.desired !== 'running'
   if (occupancy.state !== 'ended') return occupancy.state === 'empty'
   const { last, decision } = occupancy

@@ -8,7 +8,7 @@ import { transferHolding } from '../../protocol/store/resources/transfer/queries
 import { volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { awaitsBoot, awaitsNode, isUnresponsive, volumeGiverOf } from '../../scheduler/index.js'
-import { fencedInMs, type Silence } from './fencing.js'
+import { fencedInMs, type NodeSilence } from './fencing.js'
 import { deathsText, isQuarantined } from './node-death.js'
 import { startsAtMs } from './restart.js'
 import { reportWaitOf } from './shrink.js'
@@ -17,7 +17,7 @@ import { TaskRanking } from './stops/task-ranking.js'
 import { isServing, nodeIsGone } from './task-predicates.js'
 
 /** Returns a human-readable reason, or undefined if nothing delays the task. */
-export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number): string | undefined {
+export function waitsFor(view: View, task: Task, silence: NodeSilence, nowMs: number): string | undefined {
   const hold = task.observed === 'pending' ? placementHold(view, task) : undefined
   if (hold !== undefined) return hold
   const transfer = task.observed === 'pending' ? transferHolding(view, task) : undefined
@@ -57,12 +57,12 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
     : `waits for the one before it to stop, ${inTime} at most`
 }
 
-function rankingOf(view: View, task: Task, { reports = instantReports }: Silence, nowMs: number): TaskRanking | undefined {
+function rankingOf(view: View, task: Task, { reports = instantReports }: NodeSilence, nowMs: number): TaskRanking | undefined {
   const service = view.service(task.service)
   return service && new TaskRanking(view, service, nowMs, reports)
 }
 
-function scaleDownText(view: View, task: Task, silence: Silence, nowMs: number): string | undefined {
+function scaleDownText(view: View, task: Task, silence: NodeSilence, nowMs: number): string | undefined {
   const ranking = rankingOf(view, task, silence, nowMs)
   if (ranking === undefined || ranking.spec.mode.isGlobal || ranking.spec.mode.job !== undefined) return undefined
   const slots = new Set([...view.tasksOfService(task.service)].filter(isServing).map(({ slot }) => slot))

@@ -3,13 +3,13 @@ import { isSkeinError, messageOf } from '../../base/errors.js'
 import {
   type ControllerDeps,
   type ControllerLoop,
+  type ControllerRound,
   controllerLoop,
-  type Next,
-  type Round,
+  type NextRound,
 } from '../../control/manager/controllers/controller.js'
 import { isOrdinary } from '../../control/manager/controllers/health.js'
-import type { Proxies } from '../../control/manager/proxies.js'
-import { countOp, decideCount, type History, scalableOf, wakeBlockerOf } from '../../control/orchestrator/index.js'
+import type { NodeProxies } from '../../control/manager/proxies.js'
+import { countOp, decideCount, type ScalingHistory, scalableOf, wakeBlockerOf } from '../../control/orchestrator/index.js'
 import { autoscaleDefaults, hasOnlyJobs } from '../../model/spec/autoscale.js'
 import type { Service } from '../../model/spec/service.js'
 import type { Reports } from '../../model/tasks/reports.js'
@@ -19,13 +19,13 @@ import type { UsageWatch } from '../usage/usage-watch.js'
 
 interface AutoscalerDeps extends ControllerDeps {
   readonly store: ControllerDeps['store'] & Pick<Store, 'time'>
-  readonly proxies: Pick<Proxies, 'callAll'>
+  readonly proxies: Pick<NodeProxies, 'callAll'>
   readonly usage: Pick<UsageWatch, 'of' | 'unreported'>
   reports(): Reports | undefined
 }
 
 interface Followed {
-  history?: History
+  history?: ScalingHistory
   maySleep: boolean
   /** The service cannot have been idle for long enough before this time. */
   nextRequestAtMs: number
@@ -56,7 +56,7 @@ export class Autoscaler {
     })
   }
 
-  round({ view }: Round): Next {
+  round({ view }: ControllerRound): NextRound {
     const services = [...view.services()].filter(({ autoscaled }) => autoscaled !== undefined)
     this.#followed = new Map(
       services.map(({ id }) => [id, this.#followed.get(id) ?? { maySleep: false, nextRequestAtMs: 0, isWriting: false }]),

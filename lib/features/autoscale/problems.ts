@@ -1,7 +1,13 @@
 /** Finds the autoscalers that cannot do their work. Pure. */
 
-import { type Found, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
-import { closed, type ProblemOutcome, recovered, serviceOutcome, unknown } from '../../control/manager/problem-outcome.js'
+import { type FoundProblem, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
+import {
+  closedBecause,
+  type ProblemOutcome,
+  recovered,
+  serviceOutcome,
+  unknownBecause,
+} from '../../control/manager/problem-outcome.js'
 import type { ScalingObstacle } from '../../model/spec/autoscale.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -23,11 +29,11 @@ const blockerMessages = {
 
 export const autoscaleProblems = { finders: [findObstacles], endings: { autoscale: endOfAutoscaler } }
 
-function findObstacles({ view }: ProblemContext): readonly Found[] {
+function findObstacles({ view }: ProblemContext): readonly FoundProblem[] {
   return [...view.services()].flatMap((service) => ofAutoscaler(service) ?? [])
 }
 
-function ofAutoscaler(service: Service): Found | undefined {
+function ofAutoscaler(service: Service): FoundProblem | undefined {
   const { id, spec, autoscaled } = service
   const obstacle = spec.autoscale && autoscaled?.obstacle
   if (obstacle === undefined || service.stopped) return undefined
@@ -50,8 +56,8 @@ function ofAutoscaler(service: Service): Found | undefined {
 
 function endOfAutoscaler(context: ProblemContext, id: string): ProblemOutcome {
   return serviceOutcome(context, id, ({ spec, asleep, running }) => {
-    if (!spec.autoscale) return closed('autoscaling was switched off')
-    if (asleep) return closed('the service has gone to sleep')
-    return running > 0 ? recovered : unknown('no task runs', tasksProblemId(id))
+    if (!spec.autoscale) return closedBecause('autoscaling was switched off')
+    if (asleep) return closedBecause('the service has gone to sleep')
+    return running > 0 ? recovered : unknownBecause('no task runs', tasksProblemId(id))
   })
 }

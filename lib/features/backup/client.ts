@@ -35,17 +35,17 @@ export function backupClient(
     : [`a backup holds the data and secrets of all namespaces, not only those of ${namespace}; do not give it to a tenant`]
   return {
     async *backup(o) {
-      yield* backup(caller, o)
+      yield* downloadBackup(caller, o)
       for (const text of [...ofScope, ...(await omissionsOfFile(deps, o))]) deps.warn(o, 'backup', text)
     },
     backups: {
       async run(target, o) {
-        const done = await (await loaded()).run(deps, target, o)
+        const done = await (await loaded()).runOffSiteBackup(deps, target, o)
         return ofScope.length === 0 ? done : { ...done, warnings: [...ofScope, ...done.warnings] }
       },
       plan: async (o) => (await loaded()).presentBackupPlan(await call('backups.plan', {}, o)),
       async schedule(spec, o) {
-        const warnings = await (await loaded()).schedule(deps, spec, patient(o))
+        const warnings = await (await loaded()).scheduleBackups(deps, spec, patient(o))
         return { ...(await schedule(o)), warnings: [...ofScope, ...warnings] }
       },
       resume: (o) => call('backups.resume', {}, patient(o)).then(() => schedule(o)),
@@ -60,7 +60,7 @@ export function backupClient(
 }
 
 /** The key is derived here, so the manager never sees the passphrase. */
-export async function* backup(caller: ControlCaller, o: BackupOptions): AsyncGenerator<Uint8Array> {
+export async function* downloadBackup(caller: ControlCaller, o: BackupOptions): AsyncGenerator<Uint8Array> {
   rejectUnknownOptions('backup', o, ['passphrase', 'images', 'signal', 'onWarning'] satisfies (keyof BackupOptions)[])
   const { passphrase, images, signal } = o
   rejectNonBooleans('backup', { images })

@@ -10,7 +10,7 @@ import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
 type Bytes = AsyncIterable<Uint8Array>
 
 /** A directory of the volume, as it is on the node. The path of the top is empty. */
-export interface Directory extends Top {
+export interface VolumeDirectory extends Top {
   readonly path: string
 }
 
@@ -42,7 +42,7 @@ export function directoriesTo(path: string | undefined): readonly string[] {
  */
 export async function* storedArchive(
   output: Bytes,
-  directories: readonly Directory[],
+  directories: readonly VolumeDirectory[],
   wallMs: number,
   { onWarning, onMarker }: ArchiveListener,
 ): AsyncGenerator<Uint8Array> {

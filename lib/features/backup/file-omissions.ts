@@ -1,5 +1,5 @@
 /** Names what a backup file leaves out, unless scheduled off-site backups hold it. */
-import type { Calls } from '../../control/client/calls.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
 import type { BackupOptions } from '../../protocol/contract/data/backup.js'
@@ -7,7 +7,7 @@ import type { BackupOptions } from '../../protocol/contract/data/backup.js'
 /** The file is complete by now, so it must not wait long for these responses. */
 const requestTimeoutMs = 15_000
 
-export async function omissionsOfFile({ call }: Calls, { images, signal }: BackupOptions): Promise<readonly string[]> {
+export async function omissionsOfFile({ call }: ClientCalls, { images, signal }: BackupOptions): Promise<readonly string[]> {
   const o = { signal, deadlineMs: requestTimeoutMs }
   // A cluster of an older release refuses some of these calls.
   const [status, plan, stored] = await Promise.all([

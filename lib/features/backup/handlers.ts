@@ -12,7 +12,7 @@ import { blobUses } from '../../protocol/store/resources/blob/queries.js'
 import type { Row } from '../../protocol/store/rows.js'
 import type { Store } from '../../protocol/store/store.js'
 import { fetchPieces } from '../blobs/index.js'
-import { locate } from '../blobs/leader/deps.js'
+import { blobLocationFor } from '../blobs/leader/deps.js'
 import { backupWithCopies, type CopyPart } from './index.js'
 
 export interface BackupDeps extends Pick<ControlDeps, 'clock' | 'leaderWaitMs' | 'linearizable' | 'node' | 'openSecret'> {
@@ -25,7 +25,7 @@ export interface BackupDeps extends Pick<ControlDeps, 'clock' | 'leaderWaitMs' |
  * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_PRECONDITION (the cluster is still being founded), ERR_SKEIN_CORRUPT (a
  * secret cannot be decrypted)
  */
-export async function* backup(
+export async function* streamBackup(
   deps: BackupDeps,
   { images, ...key }: PassphraseKey & { readonly images?: true },
   signal: AbortSignal | undefined,
@@ -61,7 +61,7 @@ async function* copiesOf(deps: BackupDeps, blobs: Iterable<StoredBlob>, signal: 
     const locateBlob = async () => {
       const view = deps.store.view()
       const now = view.blob(blob.digest, blob.namespace)
-      return locate(view, now?.file === blob.file ? (now ?? blob) : blob, deps.node, deps.openSecret)
+      return blobLocationFor(view, now?.file === blob.file ? (now ?? blob) : blob, deps.node, deps.openSecret)
     }
     for await (const { sealed } of fetchPieces(deps, locateBlob, signal)) yield { file: blob.file ?? '', data: sealed }
   }

@@ -2,17 +2,17 @@ import type { Handlers } from '../../control/manager/api/handlers.js'
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
-import { backup } from './handlers.js'
+import { streamBackup } from './handlers.js'
 import { offSiteHandlers } from './leader/handlers.js'
 import { imagePathsController } from './leader/image-paths.js'
-import { RunData } from './leader/run-data.js'
+import { BackupRunData } from './leader/run-data.js'
 import { backupScheduleController } from './leader/schedule-controller.js'
 import { backupProblems } from './leader/status.js'
 
 /** Backups of the cluster's state, and runs that take the volumes off site too. */
 export function backupManager(deps: FeatureDeps & { readonly bulk: Bulk }) {
-  const data = new RunData(deps)
-  const ofFile: Handlers<'backup'> = { backup: (key, { signal }) => backup(deps, key, signal) }
+  const data = new BackupRunData(deps)
+  const ofFile: Handlers<'backup'> = { backup: (key, { signal }) => streamBackup(deps, key, signal) }
   return managerFeature({
     handlers: { ...ofFile, ...offSiteHandlers(deps, data) },
     controllers: [data.controller, () => backupScheduleController(deps), () => imagePathsController(deps)],

@@ -10,14 +10,14 @@ import { crc32 } from 'node:zlib'
 import { concatBytes } from '../../base/bytes.js'
 import { seal, unseal } from '../../protocol/security/index.js'
 import { changedAt, cutShort, otherPassphrase } from './faults.js'
-import { headBytes } from './head.js'
+import { headBytes } from './header.js'
 
 const frameBytes = 8
 const endFlag = 1
 /** Exceeds the largest row plus the rows batched before it. A corrupt length must not make the reader wait for gigabytes. */
 const pieceBytesMax = 8 * 1024 * 1024
 
-export class PieceWriter {
+export class BackupPieceWriter {
   readonly #key: Uint8Array
   readonly #head: string
   #number = 0
@@ -41,7 +41,7 @@ export function isLastPiece(piece: Uint8Array): boolean {
   return piece[frameBytes] === endFlag
 }
 
-export class PieceReader {
+export class BackupPieceReader {
   readonly #key: Uint8Array
   readonly #head: string
   readonly #file: string

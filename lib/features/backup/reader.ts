@@ -6,15 +6,15 @@ import { array, badMessage, bytes, object, string } from '../../base/wire/decode
 import { unpackRow } from '../../protocol/store/row-codec.js'
 import type { Row } from '../../protocol/store/rows.js'
 import { changedAt } from './faults.js'
-import { headBytes } from './head.js'
-import { PieceReader } from './pieces.js'
+import { headBytes } from './header.js'
+import { BackupPieceReader } from './pieces.js'
 import type { CopyPart } from './writer.js'
 
 const piecesMaxBytes = 8 * 1024 * 1024
 const rowBytesMax = 4 * 1024 * 1024
 
 export class BackupReader {
-  readonly #pieces: PieceReader
+  readonly #pieces: BackupPieceReader
   readonly #file: string
   readonly #onCopy: ((part: CopyPart) => void) | undefined
 
@@ -24,7 +24,7 @@ export class BackupReader {
    */
   constructor(key: Uint8Array, head: Uint8Array, file: string, onCopy?: (part: CopyPart) => void) {
     this.#onCopy = onCopy
-    this.#pieces = new PieceReader(key, head, file)
+    this.#pieces = new BackupPieceReader(key, head, file)
     this.#file = file
   }
 

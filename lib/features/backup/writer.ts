@@ -9,8 +9,8 @@ import type { Saving } from '../../protocol/store/backup-rule.js'
 import { packRow } from '../../protocol/store/row-codec.js'
 import type { Row } from '../../protocol/store/rows.js'
 import { rowsToBackUp } from './backup-rows.js'
-import { writeHead } from './head.js'
-import { PieceWriter } from './pieces.js'
+import { writeHead } from './header.js'
+import { BackupPieceWriter } from './pieces.js'
 
 /**
  * Rows are batched up to this size. Larger pieces block the event loop longer and cost readers more memory. Smaller pieces need
@@ -55,7 +55,7 @@ export async function* backupWithCopies(
 function* allButLast(
   { cluster, index, rows, nowMs, openSecret }: BackupSource,
   { salt, key }: PassphraseKey,
-): Generator<Uint8Array, { readonly pieces: PieceWriter; readonly rest: Uint8Array }> {
+): Generator<Uint8Array, { readonly pieces: BackupPieceWriter; readonly rest: Uint8Array }> {
   const head = writeHead({
     release: releaseVersion,
     level: levelOf(cluster),
@@ -65,7 +65,7 @@ function* allButLast(
     salt: Buffer.from(salt).toString('base64'),
   })
   yield head
-  const pieces = new PieceWriter(key, head)
+  const pieces = new BackupPieceWriter(key, head)
   yield pieces.write(new Uint8Array(), 'more follow')
   let gathered: Uint8Array[] = []
   let sizeBytes = 0

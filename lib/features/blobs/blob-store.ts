@@ -8,7 +8,7 @@ import { unreachable } from '../../base/assert.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { syncDirectory } from '../../base/storage/atomic-file.js'
 import { rename } from '../../base/storage/busy-files.js'
-import { memory } from '../../base/text/size-text.js'
+import { formatMemory } from '../../base/text/size-text.js'
 import { type BlobStoreRequest, blobResponseSchema } from '../../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import { sealedOffsetOf } from './pieces.js'
@@ -222,7 +222,7 @@ async function checkFreeSpace(dir: string, sizeBytes: number): Promise<void> {
   const [freeBytes, reservedBytes] = [bavail * bsize, Math.min(headroomBytes, (blocks * bsize) / 20)]
   // Some file systems report no size.
   if (blocks === 0 || freeBytes - sizeBytes >= reservedBytes) return
-  const message = `its disk is full: ${memory(freeBytes)} are free, and ${memory(sizeBytes + reservedBytes)} are needed`
+  const message = `its disk is full: ${formatMemory(freeBytes)} are free, and ${formatMemory(sizeBytes + reservedBytes)} are needed`
   throw new SkeinError('ERR_SKEIN_STORAGE', message, { file: dir })
 }
 

@@ -2,23 +2,23 @@
 
 import { stat } from 'node:fs/promises'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
-import type { Calls } from '../../control/client/calls.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import { blobsLevel, shortDigest } from '../../model/data/blob.js'
 import { invalidOption, rejectUnknownOptions, sharedOptions, stepOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { type Blobs, digestsPerCallMax, type TransferOptions } from '../../protocol/contract/data/blobs.js'
-import { type BlobSource, type Source, sendBlobs, sourceOfBytes, sourceOfFile } from './index.js'
+import { type BlobSource, sendBlobs, sourceOfBytes, sourceOfFile, type UploadSource } from './index.js'
 
 /** The deadline of each call. A new leader first reads what an upload has so far, which may be gigabytes. */
 export const stepMs = 300_000
 
-export function blobsClient(calls: Calls): Pick<Cluster, 'blobs'> {
+export function blobsClient(calls: ClientCalls): Pick<Cluster, 'blobs'> {
   const blobs: Blobs = {
     async put(input, o = {}) {
       rejectUnknownOptions('blobs.put', o, ['what', 'onProgress'], sharedOptions)
       const source = await sourceOf(input, o.signal)
       const what = o.what ?? (typeof input === 'string' ? input : `blob ${shortDigest(source.digest)}`)
-      return { digest: source.digest, sizeBytes: source.sizeBytes, sentBytes: await send(calls, what, [source], o) }
+      return { digest: source.digest, sizeBytes: source.sizeBytes, sentBytes: await uploadBlobs(calls, what, [source], o) }
     },
     async missing(digests, o) {
       const missing: string[] = []
@@ -33,7 +33,12 @@ export function blobsClient(calls: Calls): Pick<Cluster, 'blobs'> {
 }
 
 /** Resolves with the bytes that were sent. Errors begin with `what`. */
-export function send({ call, clock }: Calls, what: string, sources: readonly Source[], o: TransferOptions): Promise<number> {
+export function uploadBlobs(
+  { call, clock }: ClientCalls,
+  what: string,
+  sources: readonly UploadSource[],
+  o: TransferOptions,
+): Promise<number> {
   const step = stepOf(o, stepMs)
   return sendBlobs((method, params) => call(method, params, step), clock, sources, o).catch(failureOf(what))
 }

@@ -6,5 +6,5 @@
 export { BlobStore } from './blob-store.js'
 export { fetchBlob, fetchPieces, taskBlobs } from './fetch.js'
 export { openPieces, pieceBytes, pieceCountOf, sealedOffsetOf, sealedSizeOf, sealPiece } from './pieces.js'
-export { type BlobSource, type Source, sendBlobs } from './send.js'
+export { type BlobSource, sendBlobs, type UploadSource } from './send.js'
 export { sourceOfBytes, sourceOfFile } from './sources.js'

@@ -7,7 +7,7 @@ export const pieceBytes = 256 * 1024
 /** The nonce and the tag. */
 const sealBytes = 28
 
-export interface Sealing {
+export interface BlobEncryption {
   readonly digest: string
   readonly sizeBytes: number
   readonly key: Uint8Array
@@ -26,7 +26,7 @@ export function sealedOffsetOf(index: number): number {
   return index * (pieceBytes + sealBytes)
 }
 
-export function sealPiece({ digest, key }: Sealing, index: number, plain: Uint8Array): Uint8Array {
+export function sealPiece({ digest, key }: BlobEncryption, index: number, plain: Uint8Array): Uint8Array {
   return seal(key, purposeOf(digest, index), plain)
 }
 
@@ -36,7 +36,7 @@ export function sealPiece({ digest, key }: Sealing, index: number, plain: Uint8A
  * @throws {SkeinError} ERR_SKEIN_CORRUPT if a piece is damaged, or the bytes end early
  */
 export async function* openPieces(
-  { digest, sizeBytes, key }: Sealing,
+  { digest, sizeBytes, key }: BlobEncryption,
   first: number,
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<{ readonly sealed: Uint8Array; readonly plain: Uint8Array }> {

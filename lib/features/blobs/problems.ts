@@ -1,7 +1,7 @@
 /** Finds the stored images and files that lack copies. Pure. */
 
-import { type Found, nodeProblemId, type ProblemContext, type ProblemId } from '../../control/manager/problem-context.js'
-import { closed, headOf, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import { type FoundProblem, nodeProblemId, type ProblemContext, type ProblemId } from '../../control/manager/problem-context.js'
+import { closedBecause, headOf, type ProblemOutcome, recovered, unknownBecause } from '../../control/manager/problem-outcome.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { type BlobUse, blobUses, describeBlobUses } from '../../protocol/store/resources/blob/queries.js'
@@ -13,7 +13,7 @@ const secondCopyMs = 120_000
 export const blobProblems = { finders: [findBlobs], endings: { blobs: endOfBlobs } }
 
 /** One entry for each namespace whose images and files are lost, and one for each with single copies. */
-function* findBlobs({ view }: ProblemContext): Generator<Found> {
+function* findBlobs({ view }: ProblemContext): Generator<FoundProblem> {
   if (view.blobCount() === 0) return
   const blobStores = blobStoresOf(view)
   const groups = new Map<ProblemId, { readonly isLost: boolean; readonly uses: [BlobUse, ...BlobUse[]] }>()
@@ -47,7 +47,7 @@ function endOfBlobs({ view }: ProblemContext, subject: string): ProblemOutcome {
   const copies = [...blobUses(view)].flatMap(({ blob }) =>
     namespaceOf(blob) === namespace ? liveHolders(view, blob).length : [],
   )
-  if (copies.length === 0) return closed('nothing uses them any more')
-  if (copies.includes(0)) return unknown('their node is down', `blobs/${namespace}/lost`)
-  return lack === 'single' && copies.includes(1) ? closed('no other node can store a replica') : recovered
+  if (copies.length === 0) return closedBecause('nothing uses them any more')
+  if (copies.includes(0)) return unknownBecause('their node is down', `blobs/${namespace}/lost`)
+  return lack === 'single' && copies.includes(1) ? closedBecause('no other node can store a replica') : recovered
 }

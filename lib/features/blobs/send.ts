@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
-import { notify } from '../../base/user-code.js'
+import { notifyListener } from '../../base/user-code.js'
 import type { Params, Result } from '../../protocol/contract/control.js'
 import { type TransferOptions, writeBytesMax } from '../../protocol/contract/data/blobs.js'
 import { pieceBytes } from './pieces.js'
@@ -19,11 +19,11 @@ export interface RemoteSource extends Omit<BlobSource, 'read'> {
   pass(offset: number, length: number): Promise<number | null>
 }
 
-export type Source = BlobSource | RemoteSource
+export type UploadSource = BlobSource | RemoteSource
 
 type UploadMethod = 'blobs.reserve' | 'blobs.write' | 'blobs.await'
 
-export type BlobPort = <M extends UploadMethod>(method: M, params: Params<M>) => Promise<Result<M>>
+export type BlobCaller = <M extends UploadMethod>(method: M, params: Params<M>) => Promise<Result<M>>
 
 /** An upload is given up after this long without progress. A node that has died is found to be down well before. */
 const stalledMs = 60_000
@@ -37,20 +37,25 @@ const writeMs = 500
  * Sends what the cluster lacks, and waits for the second copies. Resolves with the bytes that were sent.
  * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED
  */
-export async function sendBlobs(port: BlobPort, clock: Clock, input: readonly Source[], o: TransferOptions): Promise<number> {
+export async function sendBlobs(
+  port: BlobCaller,
+  clock: Clock,
+  input: readonly UploadSource[],
+  o: TransferOptions,
+): Promise<number> {
   const sources = new Map(input.map((source) => [source.digest, source]))
   const blobs = [...sources.values()].map(({ digest, sizeBytes }) => ({ digest, sizeBytes }))
   /** The offsets of the blobs that were missing. */
-  const offsets = new Map<Source, number>()
+  const offsets = new Map<UploadSource, number>()
   let [sentBytes, lengthBytes, advancedAtMs, reservedAtMs] = [0, pieceBytes, clock.now(), 0]
 
-  const reserve = async (): Promise<readonly Source[]> => {
+  const reserve = async (): Promise<readonly UploadSource[]> => {
     reservedAtMs = clock.now()
     return (await port('blobs.reserve', { blobs })).flatMap((digest) => sources.get(digest) ?? [])
   }
   const renew = async (): Promise<unknown> => clock.now() - reservedAtMs > renewAfterMs && (await reserve())
 
-  async function send(source: Source): Promise<void> {
+  async function send(source: UploadSource): Promise<void> {
     const { sizeBytes } = source
     // Most small blobs are new. For a large one, a write without data asks where to go on.
     let length = sizeBytes <= pieceBytes ? sizeBytes : 0
@@ -63,7 +68,7 @@ export async function sendBlobs(port: BlobPort, clock: Clock, input: readonly So
       offset = next ?? sizeBytes
       if (offset > (offsets.get(source) ?? 0)) advancedAtMs = clock.now()
       offsets.set(source, offset)
-      notify(
+      notifyListener(
         'onProgress of an upload',
         o.onProgress,
         sum(offsets.values()),
@@ -101,7 +106,7 @@ export async function sendBlobs(port: BlobPort, clock: Clock, input: readonly So
   }
 }
 
-async function write(port: BlobPort, source: Source, offset: number, length: number): Promise<number | null> {
+async function write(port: BlobCaller, source: UploadSource, offset: number, length: number): Promise<number | null> {
   if ('pass' in source) return await source.pass(offset, length)
   const data = await source.read(offset, length)
   if (data.length === length) return await port('blobs.write', { digest: source.digest, offset, data })

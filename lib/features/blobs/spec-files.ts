@@ -3,7 +3,7 @@
 import { basename, isAbsolute, resolve } from 'node:path'
 import { isSkeinError } from '../../base/errors.js'
 import { relative } from '../../base/paths.js'
-import type { Calls } from '../../control/client/calls.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import { copyNameOf, isDigest, isUnsent } from '../../model/data/files.js'
 import type { Mount } from '../../model/data/mount.js'
 import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
@@ -12,7 +12,7 @@ import { invalid } from '../../model/validate.js'
 import type { SendOptions } from '../../protocol/contract/services.js'
 import { ignoreFile } from '../../runtime/files/folder.js'
 import { blobsClient } from './client.js'
-import { readUpload, reserveUpload, sendUpload, type Upload, withHint } from './upload.js'
+import { type BlobUpload, readUpload, reserveUpload, sendUpload, withHint } from './upload.js'
 
 export const ignoreFileHint = `list what the task does not need in ${ignoreFile}`
 
@@ -20,10 +20,10 @@ export const ignoreFileHint = `list what the task does not need in ${ignoreFile}
 export async function readFilesOf(
   inputSpec: ServiceSpec,
   signal: AbortSignal | undefined,
-): Promise<{ readonly spec: ServiceSpec; readonly uploads: readonly Upload[] }> {
+): Promise<{ readonly spec: ServiceSpec; readonly uploads: readonly BlobUpload[] }> {
   const { spec } = resolveServiceSpec(inputSpec)
-  const uploads: Upload[] = []
-  const read = async (where: string, name: string, use: 'code' | 'mount'): Promise<Upload> => {
+  const uploads: BlobUpload[] = []
+  const read = async (where: string, name: string, use: 'code' | 'mount'): Promise<BlobUpload> => {
     const upload = await readUpload(resolve(name), { name, use }, signal).catch((error: unknown) => {
       throw withHint(error, ignoreFileHint)
     })
@@ -47,7 +47,7 @@ export async function readFilesOf(
 }
 
 /** An absolute working directory inside the folder becomes a relative one. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function withCode({ workingDir: input, ...task }: TaskTemplate, path: string, upload: Upload): TaskTemplate {
+export function withCode({ workingDir: input, ...task }: TaskTemplate, path: string, upload: BlobUpload): TaskTemplate {
   if (!upload.isDirectory) throw invalid('task.files', `${upload.folder.name} is a file; name the folder that holds it`, path)
   const workingDir = input !== undefined && isAbsolute(input) ? relative(path, input) : input
   if (workingDir?.split('/')[0] === '..')
@@ -64,7 +64,7 @@ export function withPathsOf(inputSpec: ServiceSpec | undefined, spec: ServiceSpe
   }
 }
 
-export async function sendFilesOf(calls: Calls, inputSpec: ServiceSpec, o: SendOptions = {}): Promise<ServiceSpec> {
+export async function sendFilesOf(calls: ClientCalls, inputSpec: ServiceSpec, o: SendOptions = {}): Promise<ServiceSpec> {
   const { signal } = o
   const { blobs } = blobsClient(calls)
   const { spec, uploads } = await readFilesOf(inputSpec, signal)

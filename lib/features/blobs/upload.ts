@@ -7,14 +7,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
-import type { Calls } from '../../control/client/calls.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import type { Call } from '../../protocol/contract/call.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { type Folder, type FolderOptions, folderInMemory, folderOnDisk } from '../../runtime/files/folder.js'
 import { changedMeanwhile, digestOf, pack } from '../../runtime/files/pack.js'
 import { blobsClient } from './client.js'
 
-export interface Upload {
+export interface BlobUpload {
   readonly folder: Folder
   readonly digest: string
   /** The size of the blob. */
@@ -33,7 +33,7 @@ type Source = string | Parameters<typeof folderInMemory>[0]
  * Undefined if the path does not exist.
  * @throws {SkeinError} ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION
  */
-export async function readUpload(source: Source, options: FolderOptions, signal?: AbortSignal): Promise<Upload | undefined> {
+export async function readUpload(source: Source, options: FolderOptions, signal?: AbortSignal): Promise<BlobUpload | undefined> {
   try {
     const folder = typeof source === 'string' ? await folderOnDisk(source, options) : folderInMemory(source, options)
     if (folder === undefined) return undefined
@@ -69,7 +69,7 @@ export function withHint(error: unknown, hint: string): unknown {
 }
 
 /** False if the upload has to be sent. Without a reservation, a stored upload could be collected before the write that names it. */
-export async function reserveUpload(calls: Calls, { digest, packedBytes }: Upload, call: Call): Promise<boolean> {
+export async function reserveUpload(calls: ClientCalls, { digest, packedBytes }: BlobUpload, call: Call): Promise<boolean> {
   if ((await blobsClient(calls).blobs.missing([digest], call)).length > 0) return false
   return (await calls.call('blobs.reserve', { blobs: [{ digest, sizeBytes: packedBytes }] }, call)).length === 0
 }
@@ -77,7 +77,7 @@ export async function reserveUpload(calls: Calls, { digest, packedBytes }: Uploa
 /** Sends an upload through a temporary file, and resumes it after an interruption. */
 export async function sendUpload(
   blobs: Cluster['blobs'],
-  { folder, digest }: Upload,
+  { folder, digest }: BlobUpload,
   o: {
     readonly signal?: AbortSignal | undefined
     readonly onProgress?: ((doneBytes: number, sizeBytes: number) => void) | undefined

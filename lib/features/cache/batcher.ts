@@ -50,7 +50,7 @@ const attemptMs = 5_000
 const unusedPrefix = 'skein.cache-level'
 const waitingMax = { ops: 100_000, bytes: 64 * 1024 * 1024 } as const
 
-export class Batcher {
+export class CacheBatcher {
   readonly clock: Clock
   readonly #deps: BatcherDeps
   #waiting: Waiting[] = []

@@ -9,14 +9,14 @@ import { unpackData } from '../../base/wire/app-data.js'
 import type { CacheOp, KeyCursor } from '../../model/apps/cache.js'
 import { headOf, invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import { holderOf } from '../coordination/holder.js'
-import { Batcher, type BatcherDeps, type CallLimits } from './batcher.js'
-import { checkedKey, checkedKeys, checkedName, lifetimeOf, packed } from './input.js'
+import { holderOf } from '../coordination/lease-provider.js'
+import { type BatcherDeps, CacheBatcher, type CallLimits } from './batcher.js'
+import { checkedKey, checkedKeys, checkedName, encodeCacheValue, lifetimeOf } from './input.js'
 import type { Cache, CacheCall, CacheDefaults } from './types.js'
 
 /** What all caches of one peer or client share within a namespace. */
 interface Shared {
-  readonly batcher: Batcher
+  readonly batcher: CacheBatcher
   /** The newest load in progress for each ticket. */
   readonly loads: Map<string, Load>
   /** By key. */
@@ -73,7 +73,7 @@ export function createCache<Value = unknown>(
 
 /** @internal */
 export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime: { readonly ttlMs?: number }): Cache<Value> {
-  const shared: Shared = sharedByDeps.get(deps) ?? { batcher: new Batcher(deps), loads: new Map(), cohorts: new Map() }
+  const shared: Shared = sharedByDeps.get(deps) ?? { batcher: new CacheBatcher(deps), loads: new Map(), cohorts: new Map() }
   sharedByDeps.set(deps, shared)
   const { batcher } = shared
   const scope = `${name}/`
@@ -106,7 +106,7 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime:
     async set(input, data, o) {
       const [key, limits] = [scope + checkedKey('cache.set', input), limitsOf('cache.set', o, writeOptions)]
       const lifetime = { ...usualLifetime, ...lifetimeOf('cache.set', o) }
-      const value = packed('cache.set', data)
+      const value = encodeCacheValue('cache.set', data)
       if (value !== undefined) return (await send({ op: 'set', key, value, ...lifetime }, limits)) === true
       await send({ op: 'delete', key }, limits)
       return false
@@ -128,7 +128,7 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime:
         const data = await warnIfSlow('load', Promise.resolve(load()), batcher.clock, (text) =>
           warnAbout(`${call}:`, `${text} (cache ${name})`),
         )
-        const value = packed(call, data)
+        const value = encodeCacheValue(call, data)
         if (value === undefined) return () => data
         // Other callers may share this load, so the signal does not apply. They all want the value even if it cannot be stored.
         const forFill = limitsOf(call, { deadlineMs })
@@ -172,7 +172,7 @@ function sharedLoad({ batcher, loads }: Shared, ticket: string, start: () => Loa
   return done
 }
 
-async function join({ loader, done }: Load, { clock }: Batcher): Load['done'] {
+async function join({ loader, done }: Load, { clock }: CacheBatcher): Load['done'] {
   if (!(await settlesWithin(done, clock, cycleCheckMs)) && (await awaitingGroup([loader])))
     throw invalidOption('load', 'cache.getOrSet: load asks for its own key, so it would wait for itself', undefined)
   return await done

@@ -1,9 +1,9 @@
 /** The public `caches` object. */
 
-import type { Calls } from '../../control/client/calls.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 
-export function cacheClient({ call }: Calls): Pick<Cluster, 'caches'> {
+export function cacheClient({ call }: ClientCalls): Pick<Cluster, 'caches'> {
   return {
     caches: {
       status: (o) => call('caches.status', {}, o),

@@ -7,14 +7,14 @@ const overheadBytes = 256
 /** The work of one `clear` and of one page of keys, so that neither delays the leader's heartbeats. */
 const [clearedMax, pageKeysMax] = [20_000, 2_000]
 
-export interface Content {
+export interface CacheContent {
   /** A ticket, or a value's bytes as Latin-1 text. Text takes less memory than a buffer, and never shares a larger one. */
   readonly text: string
   readonly isTicket: boolean
   readonly expiresAtMs: number
 }
 
-interface Entry extends Content {
+interface Entry extends CacheContent {
   readonly key: string
   /** Rises in the order of the map. */
   readonly serial: number
@@ -22,7 +22,7 @@ interface Entry extends Content {
   newer: Entry | undefined
 }
 
-export class Entries {
+export class CacheEntries {
   readonly #byKey = new Map<string, Entry>()
   #oldest: Entry | undefined
   #newest: Entry | undefined
@@ -38,7 +38,7 @@ export class Entries {
   }
 
   /** Counts as a use. */
-  get(key: string, nowMs: number): Content | undefined {
+  get(key: string, nowMs: number): CacheContent | undefined {
     const entry = this.#byKey.get(key)
     if (entry === undefined) return undefined
     if (entry.expiresAtMs <= nowMs) return void this.delete(key)
@@ -47,7 +47,7 @@ export class Entries {
     return entry
   }
 
-  set(key: string, { text, isTicket, expiresAtMs }: Content): void {
+  set(key: string, { text, isTicket, expiresAtMs }: CacheContent): void {
     const old = this.#byKey.get(key)
     if (old !== undefined) this.#unlink(old)
     const serial = old?.serial ?? ++this.#serial

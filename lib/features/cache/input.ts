@@ -39,7 +39,7 @@ export function lifetimeOf(call: string, o: CacheDefaults | undefined): { readon
 }
 
 /** Undefined for a value that is undefined or too large. */
-export function packed(call: string, value: unknown): Uint8Array | undefined {
+export function encodeCacheValue(call: string, value: unknown): Uint8Array | undefined {
   if (value === undefined) return undefined
   const bytes = packData(value, 'value', valueBytesMax)
   if (!('message' in bytes)) return bytes

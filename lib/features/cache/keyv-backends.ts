@@ -6,22 +6,22 @@ import { valueBytesMax } from '../../model/apps/cache.js'
 import { transactionBytesMax, transactionItemsMax } from '../../model/apps/kv.js'
 import type { KV } from '../../protocol/contract/apps/kv.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
-import { packed } from './input.js'
+import { encodeCacheValue } from './input.js'
 import type { Cache, CacheCall } from './types.js'
 
 /** A `value` of undefined deletes the key. */
-export interface Entry<Value = unknown> {
+export interface KeyvEntry<Value = unknown> {
   readonly key: string
   readonly value: Value | undefined
   readonly ttlMs: number | undefined
 }
 
-export interface Backend {
+export interface KeyvBackend {
   get(key: string): Promise<unknown>
   getMany(keys: readonly string[]): Promise<unknown[]>
   /** False if the old value was only deleted. */
-  set(entry: Entry): Promise<boolean>
-  setMany(entries: readonly Entry[]): Promise<boolean[]>
+  set(entry: KeyvEntry): Promise<boolean>
+  setMany(entries: readonly KeyvEntry[]): Promise<boolean[]>
   delete(key: string): Promise<boolean>
   deleteMany(keys: readonly string[]): Promise<boolean[]>
   clear(prefix: string): Promise<void>
@@ -42,14 +42,15 @@ const transactionPart = { items: transactionItemsMax, bytes: transactionBytesMax
 /** More than a write adds to a transaction besides its key and value. */
 const writeOverheadBytes = 64
 
-export function cacheBackend(cache: Cache, call: CacheCall): Backend {
+export function cacheBackend(cache: Cache, call: CacheCall): KeyvBackend {
   async function* entriesOf(keys: readonly string[]) {
     const values = await cache.getMany(keys, call)
     for (const [at, key] of keys.entries()) if (values[at] !== undefined) yield [key, values[at]] as const
   }
-  const set: Backend['set'] = ({ key, value, ttlMs }) => cache.set(key, value, { ...call, ttlMs })
+  const set: KeyvBackend['set'] = ({ key, value, ttlMs }) => cache.set(key, value, { ...call, ttlMs })
   const remove = (key: string) => cache.delete(key, call)
-  const bytesOf = ({ value }: Entry) => (typeof value === 'string' ? value : packed('keyvStore', value))?.length ?? 0
+  const bytesOf = ({ value }: KeyvEntry) =>
+    (typeof value === 'string' ? value : encodeCacheValue('keyvStore', value))?.length ?? 0
   return {
     get: (key) => cache.get(key, call),
     getMany: (keys) => inParts(keys, cachePart, (part) => cache.getMany(part, call)),
@@ -66,7 +67,7 @@ export function cacheBackend(cache: Cache, call: CacheCall): Backend {
   }
 }
 
-export function durableBackend(kv: KV, scope: string, call: CacheCall): Backend {
+export function durableBackend(kv: KV, scope: string, call: CacheCall): KeyvBackend {
   const inOrder = writeOrder()
   // Of several callers only one gets true, so an app can use up a one-time token.
   const remove = async (key: string): Promise<boolean> => {
@@ -96,14 +97,14 @@ export function durableBackend(kv: KV, scope: string, call: CacheCall): Backend 
       return await readMany(keys, remove)
     }
   }
-  const writeTogether = async (entries: readonly Entry<Uint8Array>[]): Promise<boolean[]> => {
+  const writeTogether = async (entries: readonly KeyvEntry<Uint8Array>[]): Promise<boolean[]> => {
     const writes = entries.map(({ key, value, ttlMs }) =>
       value === undefined ? { key: scope + key, delete: true as const } : { key: scope + key, value, ttlMs },
     )
     await kv.transaction([], writes, call)
     return entries.map(({ value }) => value !== undefined)
   }
-  const bytesOf = ({ key, value }: Entry<Uint8Array>) =>
+  const bytesOf = ({ key, value }: KeyvEntry<Uint8Array>) =>
     Buffer.byteLength(scope + key) + (value?.length ?? 0) + writeOverheadBytes
   const get = async (key: string) => unpackData((await kv.get(scope + key, call))?.value)
   return {
@@ -136,7 +137,7 @@ export function durableBackend(kv: KV, scope: string, call: CacheCall): Backend 
 }
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_OPTION */
-function encoded({ key, value: data, ttlMs }: Entry): Entry<Uint8Array> {
+function encoded({ key, value: data, ttlMs }: KeyvEntry): KeyvEntry<Uint8Array> {
   const value = data === undefined ? undefined : packData(data, 'value', valueBytesMax)
   if (value === undefined || !('message' in value)) return { key, value, ttlMs }
   if (value.sizeBytes === undefined) throw invalidOption('value', `keyvStore: ${value.message}`, undefined)

@@ -8,10 +8,10 @@ import type { Logger } from '../../base/logger.js'
 import { ttlMsMax } from '../../model/apps/kv.js'
 import { headOf, invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import { holderOf } from '../coordination/holder.js'
+import { holderOf } from '../coordination/lease-provider.js'
 import { createCache } from './cache.js'
 import { checkedName, lifetimeOf } from './input.js'
-import { type Backend, cacheBackend, durableBackend, type Entry } from './keyv-backends.js'
+import { cacheBackend, durableBackend, type KeyvBackend, type KeyvEntry } from './keyv-backends.js'
 
 /** Where a store keeps its entries, and for how long. */
 export interface KeyvStoreOptions {
@@ -111,14 +111,14 @@ function namespaceSlot(name: string, logger: Pick<Logger, 'warn'>) {
 }
 
 /** Keys of any length must work, because they are often URLs. A long key is replaced by its digest, and stored with the value. */
-function storeOver(backend: Backend, usualTtlMs: number | undefined, slot: ReturnType<typeof namespaceSlot>): KeyvStore {
+function storeOver(backend: KeyvBackend, usualTtlMs: number | undefined, slot: ReturnType<typeof namespaceSlot>): KeyvStore {
   const prefix = (): string => {
     const namespace = slot.use()
     return `${namespace.length <= partCharsMax && /^[\w.:@-]*$/.test(namespace) ? namespace : digestOf(namespace)}/`
   }
   const keyOf = (key: string): string => prefix() + (isPlain(key) ? `=${key}` : digestOf(key))
   const unwrap = (key: string, stored: unknown) => (isPlain(key) ? stored : (stored as [string, unknown] | undefined)?.[1])
-  const entryOf = (key: string, value: unknown, input: number | undefined): Entry & { readonly isExpired?: true } => {
+  const entryOf = (key: string, value: unknown, input: number | undefined): KeyvEntry & { readonly isExpired?: true } => {
     // Keyv 5 passes on text, such as a variable of the environment, and does not enforce it.
     const ttlMs = Number(input) || usualTtlMs
     if (input && Number.isNaN(Number(input))) throw invalidOption('ttl', 'keyvStore: ttl: expected milliseconds', input)

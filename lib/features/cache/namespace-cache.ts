@@ -11,7 +11,7 @@ import {
 } from '../../model/apps/cache.js'
 import { asBytes, asText } from '../../model/apps/queue.js'
 import type { CacheUsage } from '../../protocol/contract/apps/cache.js'
-import { type Content, Entries } from './entries.js'
+import { type CacheContent, CacheEntries } from './entries.js'
 
 /** After this time, a load that hangs is no longer shared, and its result is not stored. */
 const ticketMs = 300_000
@@ -19,7 +19,7 @@ const ticketMs = 300_000
 const [passMs, passesMax] = [60_000, 10_000]
 
 export class NamespaceCache {
-  readonly entries = new Entries()
+  readonly entries = new CacheEntries()
   readonly #newId: () => string
   /** The time at which each unused pass was issued, oldest first. */
   readonly #passes = new Map<string, number>()
@@ -73,7 +73,7 @@ export class NamespaceCache {
     }
   }
 
-  #read(found: Content | undefined): Uint8Array | null {
+  #read(found: CacheContent | undefined): Uint8Array | null {
     const isHit = found?.isTicket === false
     this.#counts[isHit ? 'hits' : 'misses']++
     return isHit ? asBytes(found.text) : null

@@ -2,11 +2,11 @@
 import type { Coordination } from '../../protocol/contract/apps/leases.js'
 import type { Coordinator } from './coordinator.js'
 
-export interface Coordinated {
+export interface WithCoordinator {
   /** Holds the leases of one namespace. The peer or client stops it. */
   readonly coordinator: Coordinator
 }
 
-export function coordinationClient({ coordinator }: Coordinated): Coordination {
+export function coordinationClient({ coordinator }: WithCoordinator): Coordination {
   return coordinator.api
 }

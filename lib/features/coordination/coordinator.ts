@@ -22,11 +22,11 @@ import type { Call, CallHead } from '../../protocol/contract/call.js'
 import { countdown, headOf, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { List } from '../../protocol/contract/objects.js'
 import { callClockOf, type HolderDeps } from './deps.js'
-import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpected } from './duty-options.js'
-import { DutyRunner, holdForWork, type Offer, runStopMs } from './duty-runner.js'
+import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpectedOptionError } from './duty-options.js'
+import { DutyRunner, holdForWork, runStopMs, type SingletonOffer } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
-import { type Holder, holderKey } from './holder.js'
 import { LeasePool } from './lease-pool.js'
+import { holderKey, type LeaseProvider } from './lease-provider.js'
 import { acquireLock, unlessHeld } from './lock.js'
 import { OwnLocks } from './own-locks.js'
 import { RejectionQueue } from './rejection-queue.js'
@@ -62,7 +62,7 @@ export class Coordinator {
     this.#locks = new OwnLocks(deps)
     this.#warnings = new OptionWarnings(deps.logger)
     setMaxListeners(0, this.#jobsFinished.signal)
-    const holder: Holder = {
+    const holder: LeaseProvider = {
       deps,
       locks: this.#locks.losses,
       stopped: this.#jobsFinished.signal,
@@ -88,7 +88,7 @@ export class Coordinator {
       },
       with: async (name, work, o) => {
         this.#warnings.bareNumber('locks.with', o, 'waitMs')
-        if (typeof work !== 'function') throw unexpected(labelOf('lock', name), 'work', 'expected a function', work)
+        if (typeof work !== 'function') throw unexpectedOptionError(labelOf('lock', name), 'work', 'expected a function', work)
         rejectGenerator('locks.with: work', work)
         const lock = await this.#acquire(name, o)
         try {
@@ -252,9 +252,9 @@ export class Coordinator {
     return await acquireLock(this.#deps, this.#pool, this.#locks, name, o)
   }
 
-  #register(work: unknown, offer: Offer): Registration {
+  #register(work: unknown, offer: SingletonOffer): Registration {
     const [{ label }, { name, kind }] = [offer, offer.wanted]
-    if (typeof work !== 'function') throw unexpected(label, 'work', 'expected a function', work)
+    if (typeof work !== 'function') throw unexpectedOptionError(label, 'work', 'expected a function', work)
     rejectGenerator(`${label}: work`, work)
     if (this.#stopped !== undefined) throw stopped(label)
     this.#rejectTaken(label, name)

@@ -15,9 +15,9 @@ export const leaderTerms: LeaseTerms = { ttlMs: 5_000, mayExtend: true }
 
 /** Checks the name, and returns the label for messages, such as `lock invoice:42`. */
 export function labelOf(kind: ClaimKind, name: unknown): string {
-  if (!isClaimName(name)) throw unexpected(kind, 'name', claimNameMessage, name)
-  if (losesLeadingMark(name)) throw unexpected(kind, 'name', leadingMarkMessage, name)
-  if (name === leaderDuty) throw invalid(kind, 'name', `${leaderDuty} is reserved for onLeader; choose another name`)
+  if (!isClaimName(name)) throw unexpectedOptionError(kind, 'name', claimNameMessage, name)
+  if (losesLeadingMark(name)) throw unexpectedOptionError(kind, 'name', leadingMarkMessage, name)
+  if (name === leaderDuty) throw invalidOptionError(kind, 'name', `${leaderDuty} is reserved for onLeader; choose another name`)
   return `${kind} ${name}`
 }
 
@@ -26,14 +26,15 @@ export function termsOf(label: string, o: LeaseOptions | undefined, byDefault = 
   if (ms === undefined) return byDefault
   if (typeof ms === 'number' && ms >= leaseMsMin && ms <= leaseMsMax) return { ttlMs: Math.ceil(ms), mayExtend: false }
   const least = `at least the cluster's election timeout (1000 by default, never below ${leaseMsMin})`
-  throw unexpected(label, 'leaseMs', `expected milliseconds, ${least} and at most ${leaseMsMax}`, ms)
+  throw unexpectedOptionError(label, 'leaseMs', `expected milliseconds, ${least} and at most ${leaseMsMax}`, ms)
 }
 
 export function timetableOf(label: string, expression: string, o: CronOptions | undefined, nowMs: number): Timetable {
   const { timezone = defaultTimezone, missed = 'skip' } = o ?? {}
   checkText(label, 'expression', expression, cronFault)
   checkText(label, 'timezone', timezone, timezoneFault)
-  if (missed !== 'skip' && missed !== 'run-once') throw unexpected(label, 'missed', "expected 'skip' or 'run-once'", missed)
+  if (missed !== 'skip' && missed !== 'run-once')
+    throw unexpectedOptionError(label, 'missed', "expected 'skip' or 'run-once'", missed)
   if (nextCronMs(expression, timezone, nowMs) === undefined) throw neverFires(label, 'expression', expression)
   return { expression, timezone, missed }
 }
@@ -45,26 +46,30 @@ export function checkCron(label: string, { cron, timezone }: { readonly cron: un
 }
 
 export function neverFires(label: string, option: string, expression: string): SkeinError {
-  return invalid(label, option, `"${expression}" never fires again; check its day, month and year`)
+  return invalidOptionError(label, option, `"${expression}" never fires again; check its day, month and year`)
 }
 
 export function timeLimitOf(label: string, o: CronOptions | undefined): number | undefined {
   const ms = o?.timeoutMs
   if (ms === undefined || ms === Number.POSITIVE_INFINITY) return undefined
   if (typeof ms === 'number' && ms >= 1 && ms <= timerMaxMs) return ms
-  throw unexpected(label, 'timeoutMs', `expected milliseconds from 1 to ${timerMaxMs}`, ms)
+  throw unexpectedOptionError(label, 'timeoutMs', `expected milliseconds from 1 to ${timerMaxMs}`, ms)
 }
 
-export function unexpected(label: string, option: string, expected: string, got: unknown): SkeinError {
-  return invalid(label, option, `${expected}, got ${inspect(got, { maxStringLength: 60, maxArrayLength: 3, depth: 0 })}`)
+export function unexpectedOptionError(label: string, option: string, expected: string, got: unknown): SkeinError {
+  return invalidOptionError(
+    label,
+    option,
+    `${expected}, got ${inspect(got, { maxStringLength: 60, maxArrayLength: 3, depth: 0 })}`,
+  )
 }
 
 function checkText(label: string, option: string, text: unknown, faultOf: (text: string) => string | undefined): void {
-  if (typeof text !== 'string') throw unexpected(label, option, 'expected text', text)
+  if (typeof text !== 'string') throw unexpectedOptionError(label, option, 'expected text', text)
   const fault = faultOf(text)
-  if (fault !== undefined) throw invalid(label, option, fault)
+  if (fault !== undefined) throw invalidOptionError(label, option, fault)
 }
 
-export function invalid(label: string, option: string, message: string): SkeinError {
+export function invalidOptionError(label: string, option: string, message: string): SkeinError {
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${label}: ${option}: ${message}`, { option })
 }

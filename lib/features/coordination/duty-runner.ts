@@ -16,13 +16,13 @@ import { GracefulStop } from './graceful-stop.js'
 import { reportLateSuccess } from './late-success.js'
 import type { LeasePool, LeaseTerms } from './lease-pool.js'
 import type { LockLosses } from './lock-losses.js'
-import { OwnClaim, type Wanted } from './own-claim.js'
+import { type ClaimSpec, OwnClaim } from './own-claim.js'
 import type { RejectionQueue } from './rejection-queue.js'
 import { WorkSignal } from './work-signal.js'
 
-export interface Offer {
+export interface SingletonOffer {
   readonly label: string
-  readonly wanted: Wanted
+  readonly wanted: ClaimSpec
   readonly terms: LeaseTerms
   /** Uses one turn. The claim is released afterwards. */
   hold(runner: DutyRunner, claim: OwnClaim, grant: Grant): Promise<void>
@@ -38,7 +38,7 @@ export const runStopMs = 3_000
 const restartDelay = { firstMs: 200, maxMs: 30_000 }
 
 export class DutyRunner {
-  readonly offer: Offer
+  readonly offer: SingletonOffer
   readonly handlers = new HandlerGroup()
   readonly deps: HolderDeps
   readonly #pool: LeasePool
@@ -56,7 +56,7 @@ export class DutyRunner {
   #work: Promise<unknown> = Promise.resolve()
   #settled: Promise<unknown> = Promise.resolve()
 
-  constructor(deps: HolderDeps, pool: LeasePool, rejectionQueue: RejectionQueue, locks: LockLosses, offer: Offer) {
+  constructor(deps: HolderDeps, pool: LeasePool, rejectionQueue: RejectionQueue, locks: LockLosses, offer: SingletonOffer) {
     this.#locks = locks
     this.#rejectionQueue = rejectionQueue
     this.deps = deps
@@ -270,7 +270,7 @@ export class DutyRunner {
 }
 
 /** The turn of a singleton or of leader work: one call. Work that returns keeps the turn, so no other peer repeats it. */
-export function holdForWork(work: (turn: Turn) => unknown): Offer['hold'] {
+export function holdForWork(work: (turn: Turn) => unknown): SingletonOffer['hold'] {
   return async (runner, claim, { fence }) => {
     const ended = deferred()
     whenAborted(claim.yielding, () => {

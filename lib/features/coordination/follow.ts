@@ -13,7 +13,7 @@ const silenceMs = 2.5 * queueMarkMs
  * Opens the stream again whenever it ends, breaks or goes silent. Resolves when the signal aborts.
  * @throws the stream's error, if a retry would not help
  */
-export async function follow<Item>(
+export async function followStream<Item>(
   { clock, random }: HolderDeps,
   signal: AbortSignal,
   open: (signal: AbortSignal) => AsyncIterable<Item>,

@@ -20,7 +20,7 @@ export interface ClaimListener {
 }
 
 /** What the leases of one process share. */
-export interface Shared {
+export interface SharedLeaseState {
   /** Limits the requests for claims in flight. */
   readonly claimRequests: Semaphore
   /** Limits the other writes, so that a release never waits behind a burst of requests. */
@@ -33,11 +33,11 @@ export class HeldLease {
   readonly claims = new Map<string, ClaimListener>()
   readonly #deps: HolderDeps
   readonly #upkeep: LeaseRenewal
-  readonly #shared: Shared
+  readonly #shared: SharedLeaseState
   #keyWrites = 0
   #keyWrittenMs = Number.NEGATIVE_INFINITY
 
-  constructor(deps: HolderDeps, upkeep: LeaseRenewal, shared: Shared) {
+  constructor(deps: HolderDeps, upkeep: LeaseRenewal, shared: SharedLeaseState) {
     this.id = upkeep.id
     this.#shared = shared
     this.#deps = deps

@@ -2,7 +2,7 @@
 import { setMaxListeners } from 'node:events'
 import { Semaphore } from '../../base/async/semaphore.js'
 import type { HolderDeps } from './deps.js'
-import { HeldLease, type Shared } from './held-lease.js'
+import { HeldLease, type SharedLeaseState } from './held-lease.js'
 import type { LeaseTerms } from './lease-renewal.js'
 import { openLease } from './renewer.js'
 
@@ -24,7 +24,7 @@ export class LeasePool {
   readonly #entries = new Map<string, Entry>()
   readonly #open = new Set<HeldLease>()
   readonly #closed = new AbortController()
-  readonly #shared: Shared = {
+  readonly #shared: SharedLeaseState = {
     claimRequests: new Semaphore(writesAtOnce),
     others: new Semaphore(writesAtOnce),
   }

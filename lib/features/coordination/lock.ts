@@ -7,7 +7,7 @@ import { makeId } from '../../base/ids.js'
 import type { Lock, LockOptions } from '../../protocol/contract/apps/leases.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import { callClockOf, type HolderDeps } from './deps.js'
-import { labelOf, termsOf, unexpected } from './duty-options.js'
+import { labelOf, termsOf, unexpectedOptionError } from './duty-options.js'
 import type { LeasePool } from './lease-pool.js'
 import { OwnClaim } from './own-claim.js'
 import type { OwnLocks } from './own-locks.js'
@@ -30,7 +30,8 @@ export async function acquireLock(
   const { signal, deadlineMs } = headOf(label, o, ['leaseMs', 'waitMs'])
   const terms = termsOf(label, o)
   const waitMs = o?.waitMs ?? o?.deadlineMs ?? Number.POSITIVE_INFINITY
-  if (typeof waitMs !== 'number' || !(waitMs >= 0)) throw unexpected(label, 'waitMs', 'expected milliseconds from 0', waitMs)
+  if (typeof waitMs !== 'number' || !(waitMs >= 0))
+    throw unexpectedOptionError(label, 'waitMs', 'expected milliseconds from 0', waitMs)
   const [clock, { random }] = [callClockOf(deps), deps]
   const endMs = clock.now() + waitMs
   const responseTimeoutMs = Math.min(deadlineMs, Math.max(waitMs, responseMsMin))

@@ -5,7 +5,7 @@ import type { ClaimRequest } from '../../model/apps/lease.js'
 import type { Grant } from '../../protocol/contract/apps/leases.js'
 import type { ClaimListener, HeldLease } from './held-lease.js'
 
-export type Wanted = Omit<ClaimRequest, 'ticket' | 'lease'>
+export type ClaimSpec = Omit<ClaimRequest, 'ticket' | 'lease'>
 
 export class OwnClaim implements ClaimListener {
   readonly lease: HeldLease
@@ -28,7 +28,7 @@ export class OwnClaim implements ClaimListener {
   constructor(lease: HeldLease, ticket: string) {
     this.lease = lease
     this.ticket = ticket
-    this.signal = guarded(this.#ended.signal, () => lease.isLive() || this.#ended.abort(lease.signal.reason))
+    this.signal = leaseCheckedSignal(this.#ended.signal, () => lease.isLive() || this.#ended.abort(lease.signal.reason))
   }
 
   /** Aborts when the duty should move to another peer, or when `signal` aborts. */
@@ -44,7 +44,7 @@ export class OwnClaim implements ClaimListener {
   }
 
   /** Resolves once the claim is in the queue or has ended. @throws {SkeinError} the cluster's rejection */
-  async request(request: Wanted & { readonly ifFree: boolean }, onSent?: () => void): Promise<void> {
+  async request(request: ClaimSpec & { readonly ifFree: boolean }, onSent?: () => void): Promise<void> {
     const { lease, ticket } = this
     if (!lease.isLive()) return this.lost(lease.signal.reason)
     lease.claims.set(ticket, this)
@@ -104,7 +104,7 @@ export class OwnClaim implements ClaimListener {
  * Makes the signal check the lease whenever it is read. Code that blocked the event loop then sees the abort at once.
  * @param check Aborts the signal if its lease has ended. The lease aborts its signals in turn, and a listener may read a later one.
  */
-export function guarded(signal: AbortSignal, check: () => unknown): AbortSignal {
+export function leaseCheckedSignal(signal: AbortSignal, check: () => unknown): AbortSignal {
   const isAborted = (): boolean => {
     check()
     return Reflect.get(AbortSignal.prototype, 'aborted', signal)

@@ -5,11 +5,11 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
-import { marked } from '../../base/wire/known-fields.js'
+import { markIgnorable } from '../../base/wire/known-fields.js'
 import { deathGraceMs } from '../../model/apps/lease.js'
 import type { ControlCaller, Result } from '../../protocol/contract/control.js'
 import type { HolderDeps } from './deps.js'
-import { follow } from './follow.js'
+import { followStream } from './follow.js'
 import { type LeaseRenewal, type LeaseRenewalListener, type LeaseTerms, leaseLost, type Renewal } from './lease-renewal.js'
 
 const openDeadlineMs = 10_000
@@ -110,7 +110,7 @@ class Renewer implements LeaseRenewal {
       const over = new AbortController()
       const undo = [this.signal, signal].map((each) => whenAborted(each, () => over.abort()))
       this.#followers.add(over)
-      await follow(this.#deps, over.signal, (open) => this.#deps.caller.stream(method, params, open), take).finally(() => {
+      await followStream(this.#deps, over.signal, (open) => this.#deps.caller.stream(method, params, open), take).finally(() => {
         this.#followers.delete(over)
         for (const each of undo) each()
       })
@@ -149,7 +149,7 @@ class Renewer implements LeaseRenewal {
     const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
     const isExpired = this.renewal.hasHandBack && this.#leftMs() <= 0
     await retry(
-      () => caller.call('leases.close', { lease: this.id, ...(isExpired && marked({ isExpired })) }, head),
+      () => caller.call('leases.close', { lease: this.id, ...(isExpired && markIgnorable({ isExpired })) }, head),
       async (error) => {
         if (retryClassOf(error) === undefined) throw error
         await pause(clock, closeAgainMs, this.#stopping)

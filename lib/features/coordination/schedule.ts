@@ -8,16 +8,16 @@ import type { Timetable } from '../../model/apps/lease.js'
 import type { ScheduledTurn } from '../../protocol/contract/apps/leases.js'
 import type { HolderDeps } from './deps.js'
 import { latestTime } from './due-time.js'
-import type { Offer } from './duty-runner.js'
+import type { SingletonOffer } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
-import { SkippedTimes } from './skipped-times.js'
+import { SkippedTimeTracker } from './skipped-times.js'
 
 /** Under `missed: 'skip'` a time still starts this late, which covers an election, the end of a lease, or a restart. */
 const lateMsMax = 60_000
 /** The wall clock can be corrected during a long wait. */
 const checkIntervalMs = 5_000
 
-export interface Schedule {
+export interface OfferedSchedule {
   readonly timetable: Timetable
   readonly timeoutMs: number | undefined
   /** When the app called `cron`, on the monotonic clock. */
@@ -25,9 +25,9 @@ export interface Schedule {
 }
 
 export function holdForSchedule(
-  { timetable, timeoutMs, offeredMs }: Schedule,
+  { timetable, timeoutMs, offeredMs }: OfferedSchedule,
   work: (turn: ScheduledTurn) => unknown,
-): Offer['hold'] {
+): SingletonOffer['hold'] {
   const { missed } = timetable
   return async (runner, claim, { sinceMs, repeatMs, settledMs }) => {
     const [{ clock }, { lease, ticket }] = [runner.deps, claim]
@@ -36,7 +36,7 @@ export function holdForSchedule(
     // A leader of an earlier release does not know which times were skipped on purpose.
     if (missed === 'run-once' || settledMs !== undefined) doneMs = Math.min(doneMs, sinceMs ?? doneMs)
     doneMs = Math.max(doneMs, settledMs ?? doneMs)
-    const skipped = new SkippedTimes(
+    const skipped = new SkippedTimeTracker(
       runner,
       claim,
       timetable,

@@ -5,7 +5,7 @@ import { latestTime } from './due-time.js'
 import type { DutyRunner } from './duty-runner.js'
 import type { OwnClaim } from './own-claim.js'
 
-export class SkippedTimes {
+export class SkippedTimeTracker {
   readonly #runner: DutyRunner
   readonly #claim: OwnClaim
   readonly #timetable: Timetable

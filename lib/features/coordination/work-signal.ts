@@ -1,6 +1,6 @@
 /** The signal of one attempt, run or lock. It knows whether the work may have seen the abort, and so may have returned before it was done. */
 import { getEventListeners } from 'node:events'
-import { guarded } from './own-claim.js'
+import { leaseCheckedSignal } from './own-claim.js'
 
 export class WorkSignal {
   readonly #controller = new AbortController()
@@ -10,7 +10,7 @@ export class WorkSignal {
   #isSeen = false
 
   /**
-   * @param check As for `guarded`.
+   * @param check As for `leaseCheckedSignal`.
    * @param onSeen Called when `isSeen` becomes true.
    */
   constructor(check: () => void, onSeen?: () => void) {
@@ -24,7 +24,7 @@ export class WorkSignal {
       poll()
       return Reflect.get(AbortSignal.prototype, 'reason', this.signal)
     }
-    Object.defineProperty(guarded(this.signal, poll), 'reason', { get: reason })
+    Object.defineProperty(leaseCheckedSignal(this.signal, poll), 'reason', { get: reason })
   }
 
   get isSeen(): boolean {

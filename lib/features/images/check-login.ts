@@ -1,6 +1,6 @@
 /** Checks a login with its registry before the login is stored. */
 
-import type { Engines } from '../../control/manager/engines/engines.js'
+import type { NodeEngines } from '../../control/manager/engines/engines.js'
 import type { Credentials } from '../../model/data/image.js'
 import { isInsecure } from './pin-image.js'
 
@@ -10,7 +10,7 @@ const shareOfDeadline = 0.4
 
 /** Resolves with undefined if the registry accepts the login. Never rejects. */
 export async function checkLogin(
-  engines: Engines,
+  engines: NodeEngines,
   registry: string,
   credentials: Credentials,
   deadlineMs: number,

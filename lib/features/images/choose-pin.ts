@@ -7,9 +7,9 @@ import type { EngineCalls, RegistryAnswer } from '../../runtime/drivers/engine-s
 /** What each engine has under the tag, by node name. */
 export type ImagesByNode = ReadonlyMap<string, EngineCalls['findImage'][1]>
 
-export type Pin = Pick<TaskTemplate, 'image' | 'localImage'>
+export type PinnedImageFields = Pick<TaskTemplate, 'image' | 'localImage'>
 
-export function isPinned({ image, localImage }: Pin): boolean {
+export function isPinned({ image, localImage }: PinnedImageFields): boolean {
   return image !== undefined && (image.includes('@') || localImage?.name === image)
 }
 
@@ -31,7 +31,7 @@ export function sharedDigest(responses: readonly EngineCalls['findImage'][1][]):
 }
 
 /** A tag's digest in a service, and the time of that service's last change. */
-export interface Deployed {
+export interface DeployedDigest {
   readonly digest: string
   readonly atMs: number
 }
@@ -40,7 +40,7 @@ export interface Deployed {
  * The unproven digests of images that were created after the deploy. Such an image is no stale copy of the tag, so it counts as a
  * build while the registry cannot tell. The time of tagging would not do, because skein's own marks renew that time.
  */
-export function rebuiltDigests(nodeImages: ImagesByNode, { digest, atMs }: Deployed): readonly string[] {
+export function rebuiltDigests(nodeImages: ImagesByNode, { digest, atMs }: DeployedDigest): readonly string[] {
   return unprovenDigests(
     new Map([...nodeImages].filter(([, local]) => local.digest !== digest && (local.createdAtMs ?? 0) > atMs)),
   )
@@ -79,9 +79,9 @@ export function choosePin(
   image: string,
   registry: RegistryAnswer | undefined,
   nodeImages: ImagesByNode,
-  was: Pin = {},
+  was: PinnedImageFields = {},
   known?: string,
-): Pin | undefined {
+): PinnedImageFields | undefined {
   if (registry?.type === 'found') return { image: `${image}@${registry.digest}` }
   const local = [...nodeImages.values()].filter(({ id }) => id !== undefined)
   const running = digestOfTag(image, [was.image])
@@ -104,7 +104,7 @@ export function choosePin(
 }
 
 /** For images on nodes that cannot run the service. Their copies must not replace the local image of a node that is away. */
-export function withoutStandIns(image: string, nodeImages: ImagesByNode, { localImage }: Pin = {}): ImagesByNode {
+export function withoutStandIns(image: string, nodeImages: ImagesByNode, { localImage }: PinnedImageFields = {}): ImagesByNode {
   if (localImage?.name !== image) return nodeImages
   return new Map([...nodeImages].filter(([node]) => Object.hasOwn(localImage.ids, node)))
 }

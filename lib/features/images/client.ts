@@ -1,8 +1,8 @@
 /** The public `images` and `registries`. */
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
-import { notify } from '../../base/user-code.js'
-import type { Calls } from '../../control/client/calls.js'
+import { notifyListener } from '../../base/user-code.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import { passWarnings, warnerOf } from '../../model/call-warnings.js'
 import { blobsLevel } from '../../model/data/blob.js'
 import { dockerHub } from '../../model/data/image.js'
@@ -14,11 +14,11 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Params } from '../../protocol/contract/control.js'
 import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../../protocol/contract/data/images.js'
 import { passwordCharsMax } from '../../protocol/contract/data/images.js'
-import { send, stepMs as transferStepMs } from '../blobs/client.js'
+import { stepMs as transferStepMs, uploadBlobs } from '../blobs/client.js'
 
-type Caller = Calls['call']
+type Caller = ClientCalls['call']
 
-export function imagesClient(calls: Calls): Pick<Cluster, 'images' | 'registries'> {
+export function imagesClient(calls: ClientCalls): Pick<Cluster, 'images' | 'registries'> {
   const { call } = calls
   return {
     images: {
@@ -74,7 +74,7 @@ const buildKeys = [
 /** The deadline of each call. The build as a whole has none. */
 const stepMs = 60_000
 
-async function buildImage(calls: Calls, spec: BuildSpec, o: BuildOptions = {}): Promise<BuiltImage> {
+async function buildImage(calls: ClientCalls, spec: BuildSpec, o: BuildOptions = {}): Promise<BuiltImage> {
   const { call } = calls
   rejectUnknownOptions('images.build', spec, buildKeys)
   rejectUnknownOptions('images.build', o, ['signal', 'onOutput', 'onProgress'], sharedOptions)
@@ -105,12 +105,12 @@ async function buildImage(calls: Calls, spec: BuildSpec, o: BuildOptions = {}): 
       const { lines, next, end } = await call('builds.read', { ...build, from }, step)
       const dropped = next - from - lines.length
       if (dropped > 0)
-        notify(
+        notifyListener(
           'images.build: onOutput',
           o.onOutput,
           `[${dropped} lines omitted: the build printed faster than its output was read]`,
         )
-      for (const line of lines) notify('images.build: onOutput', o.onOutput, line)
+      for (const line of lines) notifyListener('images.build: onOutput', o.onOutput, line)
       from = next
       if (end === undefined) continue
       const { digest, failure, saved } = end
@@ -137,7 +137,7 @@ async function buildImage(calls: Calls, spec: BuildSpec, o: BuildOptions = {}): 
 
 /** The bytes go from the building node to the leader, and not through this process. */
 async function storeBuild(
-  calls: Calls,
+  calls: ClientCalls,
   name: string,
   build: Params<'builds.end'>,
   saved: SavedBuild,
@@ -149,6 +149,6 @@ async function storeBuild(
     sizeBytes,
     pass: (offset: number, length: number) => calls.call('builds.send', { ...build, digest, offset, length }, step),
   }))
-  await send(calls, `image ${name}`, sources, o)
+  await uploadBlobs(calls, `image ${name}`, sources, o)
   await calls.call('images.store', { name, digest: saved.digest, isBuilt: true }, step)
 }

@@ -6,7 +6,7 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { rejectClosedBuild } from '../../control/manager/api/namespace-policy.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
-import type { Writer } from '../../control/manager/api/writer.js'
+import type { CommandWriter } from '../../control/manager/api/writer.js'
 import { slotsComingTo } from '../../control/orchestrator/volumes/targets.js'
 import { blobsLevel } from '../../model/data/blob.js'
 import { loginIdOf, loginScopeOf, parseImage, parseRegistry } from '../../model/data/image.js'
@@ -27,7 +27,7 @@ import { expiryWarning } from './expiring-logins.js'
 import { credentialsFor, findImagePin, findLocalPin } from './pin-image.js'
 import { lastBuild } from './stored-pin.js'
 
-export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof imageMethods> {
+export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<keyof typeof imageMethods> {
   const { engines, store } = deps
   /** A node knows a build by its scope and its id, so the id alone opens no other namespace's build. */
   const ofBuild = <Params extends { readonly build: string }>(params: Params, { namespace }: Visibility): Params => ({

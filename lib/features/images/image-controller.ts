@@ -6,7 +6,7 @@ import { type Scoped, scopedImage } from '../../model/tenants/scope.js'
 import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
 import { releasedSpecs } from '../../protocol/store/resources/release/queries.js'
 import type { View } from '../../protocol/store/view.js'
-import type { Pin } from './choose-pin.js'
+import type { PinnedImageFields } from './choose-pin.js'
 
 /** The pause before a round, which gathers changes. It doubles up to `idleMs` while a node has images left that it cannot remove. */
 const firstPauseMs = 1_000
@@ -17,7 +17,7 @@ const pruneWithinMs = 120_000
 /** The references and ids of the images of each service's present, previous and kept versions, and of the stacks' releases. Pure. */
 function neededImages(view: View): readonly string[] {
   const needed = new Set<string>()
-  const keep = (owner: Scoped, spec: { readonly task: Pin } | undefined): void => {
+  const keep = (owner: Scoped, spec: { readonly task: PinnedImageFields } | undefined): void => {
     const { image = '', localImage } = spec?.task ?? {}
     for (const name of [image, ...Object.values(localImage?.ids ?? {})]) if (name !== '') needed.add(name)
     if (localImage?.stored !== undefined) needed.add(engineNameOf(owner, localImage))

@@ -3,7 +3,7 @@
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
-import { type Engines, lookUpMs } from '../../control/manager/engines/engines.js'
+import { lookUpMs, type NodeEngines } from '../../control/manager/engines/engines.js'
 import type { SpecWrite } from '../../control/manager/feature.js'
 import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, registryErrorMessage } from '../../model/data/image.js'
 import { abilitiesOf, driverOf } from '../../model/nodes/driver-abilities.js'
@@ -18,7 +18,7 @@ import type { View } from '../../protocol/store/view.js'
 import type { RegistryAnswer } from '../../runtime/drivers/engine-store.js'
 import {
   choosePin,
-  type Deployed,
+  type DeployedDigest,
   digestOfTag,
   type ImagesByNode,
   isHomemade,
@@ -154,7 +154,7 @@ async function lookUpImage(
 }
 
 /** Looks in the namespace's services, the latest first, and then in their earlier versions. The named service leads both parts. */
-function lastDeployed(view: View, image: string, name: string, namespace: string): Deployed | undefined {
+function lastDeployed(view: View, image: string, name: string, namespace: string): DeployedDigest | undefined {
   const services = [...view.servicesIn(namespace)].sort(
     (a, b) => Number(b.spec.name === name) - Number(a.spec.name === name) || b.updatedAtMs - a.updatedAtMs,
   )
@@ -217,7 +217,7 @@ async function queryRegistry(
 }
 
 /** The leader does without TLS only where all engines that respond would do so too. */
-export async function isInsecure(engines: Engines, registry: string): Promise<boolean> {
+export async function isInsecure(engines: NodeEngines, registry: string): Promise<boolean> {
   if (registry === dockerHub) return false
   if (isLoopbackRegistry(registry)) return true
   const responses = await engines.callAll(engines.nodes().slice(0, enginesQueriedMax), 'isInsecure', { registry }, lookUpMs)

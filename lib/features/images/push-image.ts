@@ -1,7 +1,7 @@
 /** Implements `images.push`: takes an image out of this host's engine, and sends what the cluster lacks. */
 import { tmpdir } from 'node:os'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
-import type { Calls } from '../../control/client/calls.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import { tagName } from '../../model/data/stored-image.js'
 import { invalidOption, rejectUnknownOptions, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import type { Images } from '../../protocol/contract/data/images.js'
@@ -10,10 +10,10 @@ import { Engine, findEngineSocket } from '../../runtime/drivers/docker/engine.js
 import { fitOf } from '../../runtime/drivers/docker/images/image-platform.js'
 import { hasContainerdStore, inspectImage } from '../../runtime/drivers/docker/images/image-requests.js'
 import { type SavedVariant, saveImage } from '../../runtime/drivers/docker/images/image-save.js'
-import { failureOf, send } from '../blobs/client.js'
+import { failureOf, uploadBlobs } from '../blobs/client.js'
 import { sourceOfFile } from '../blobs/index.js'
 
-export async function pushImage(calls: Calls, image: string, o: PushOptions = {}): ReturnType<Images['push']> {
+export async function pushImage(calls: ClientCalls, image: string, o: PushOptions = {}): ReturnType<Images['push']> {
   rejectUnknownOptions('images.push', o, ['socket', 'platform', 'onProgress'], sharedOptions)
   const name = tagName(image)
   const { socket = findEngineSocket(), signal = new AbortController().signal } = o
@@ -57,7 +57,7 @@ export async function pushImage(calls: Calls, image: string, o: PushOptions = {}
     try {
       const { digest, blobs } = misfit === undefined ? saved : await chooseVariant()
       const sources = await Promise.all(blobs.map((blob) => sourceOfFile(blob.path, signal, blob)))
-      const sentBytes = await send(calls, `image ${name}`, sources, o)
+      const sentBytes = await uploadBlobs(calls, `image ${name}`, sources, o)
       return { ...(await calls.call('images.store', { name, digest, isBuilt: false }, step)), sentBytes }
     } finally {
       await saved[Symbol.asyncDispose]()

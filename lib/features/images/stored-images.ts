@@ -2,7 +2,7 @@
 import { buffer } from 'node:stream/consumers'
 import { SkeinError } from '../../base/errors.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
-import { unfenced, type Writer } from '../../control/manager/api/writer.js'
+import { type CommandWriter, withoutDeployFence } from '../../control/manager/api/writer.js'
 import type { ImageTag } from '../../model/data/blob.js'
 import { imageConfigBytesMax, readImageConfig, rejectPlatform, tagName } from '../../model/data/stored-image.js'
 import type { Service } from '../../model/spec/service.js'
@@ -15,11 +15,14 @@ import { withLayers } from '../../protocol/store/resources/blob/queries.js'
 import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { fetchBlob } from '../blobs/index.js'
-import { locate } from '../blobs/leader/deps.js'
+import { blobLocationFor } from '../blobs/leader/deps.js'
 import type { BlobHandlerDeps } from '../blobs/leader/handlers.js'
 import { liveHolders } from '../blobs/leader/placement.js'
 
-export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Writer): Handlers<keyof typeof storedImageMethods> {
+export function storedImageHandlers(
+  deps: BlobHandlerDeps,
+  { submit, once }: CommandWriter,
+): Handlers<keyof typeof storedImageMethods> {
   const { store, engines } = deps
   return {
     'images.fit': async ({ name, platform }) => {
@@ -32,12 +35,12 @@ export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Wri
       const config = store.view().blob(digest, namespace)
       if (config?.file === undefined) throw missingBlob(digest)
       if (config.sizeBytes > imageConfigBytesMax) throw invalid('image', 'its configuration is too large', digest)
-      const locateBlob = async () => locate(store.view(), config, deps.node, deps.openSecret)
+      const locateBlob = async () => blobLocationFor(store.view(), config, deps.node, deps.openSecret)
       const info = readImageConfig(await buffer(fetchBlob(deps, locateBlob, signal)))
       const isMoved = store.view().imageTag(name, namespace)?.digest !== digest
       await submit(
         [{ op: 'image.tag', ...inNamespace(namespace), name, digest, ...info, isBuilt }],
-        isMoved ? context : unfenced(context),
+        isMoved ? context : withoutDeployFence(context),
       )
       return present(store.view(), { name, digest, isBuilt, updatedAtMs: deps.clock.wallMs(), ...inNamespace(namespace) })
     },

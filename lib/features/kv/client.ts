@@ -22,11 +22,11 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller, Params, UnaryMethod } from '../../protocol/contract/control.js'
 import type { Version } from '../../protocol/contract/objects.js'
 import { readParams } from '../../protocol/contract/read-params.js'
-import type { Coordinated } from '../coordination/client.js'
+import type { WithCoordinator } from '../coordination/client.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import { EphemeralKeys } from './ephemeral-keys.js'
 import { keyList } from './kv-list.js'
-import { jsonOf, parsed, textOf } from './kv-text.js'
+import { jsonOf, parseKvValue, textOf } from './kv-text.js'
 import { watchKeys } from './kv-watch.js'
 import { withPrintableValue } from './printable.js'
 
@@ -36,7 +36,7 @@ type WireWrite = Params<'kv.transaction'>['writes'][number]
 
 const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
 
-export function kvClient({ caller, clock, warnings, coordinator, logger }: ClientDeps & Coordinated): Pick<Cluster, 'kv'> {
+export function kvClient({ caller, clock, warnings, coordinator, logger }: ClientDeps & WithCoordinator): Pick<Cluster, 'kv'> {
   return { kv: kvOver(caller, clock, warnings, (head) => coordinator.processLease(head), logger) }
 }
 
@@ -91,7 +91,7 @@ export function kvOver(
     [clockKey]: clock,
     get: (key, o) => get('kv.get', key, o).then((entry) => entry && withPrintableValue(entry)),
     getText: async (key, o) => textOf((await get('kv.getText', key, o))?.value),
-    getJson: async (key, o) => parsed(key, textOf((await get('kv.getJson', key, o))?.value)),
+    getJson: async (key, o) => parseKvValue(key, textOf((await get('kv.getJson', key, o))?.value)),
     async read(key, o) {
       const reading = await call('kv.read', { key }, headOf('kv.read', o))
       return withPrintableValue({ ...reading, value: reading.value }) // the wire omits an undefined value

@@ -4,7 +4,7 @@ import { SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { ownCopy, pageOf, presentKey } from '../../control/manager/api/present/present.js'
-import { submissionOf, type Writer } from '../../control/manager/api/writer.js'
+import { type CommandWriter, submissionOf } from '../../control/manager/api/writer.js'
 import type { KeyValue } from '../../model/apps/kv.js'
 import { defaultNamespace, inNamespace, type Visibility } from '../../model/tenants/namespace.js'
 import type { kvMethods } from '../../protocol/contract/apps/kv.js'
@@ -28,7 +28,7 @@ type Write = Transaction['writes'][number] & { readonly increment?: number }
  */
 const overdueMs = 1_000
 
-export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof kvMethods> {
+export function kvHandlers(store: Store, writer: CommandWriter): Handlers<keyof typeof kvMethods> {
   const unlessOverdue = (found: KeyValue | undefined): KeyValue | undefined =>
     found?.expiresAtMs !== undefined && found.expiresAtMs + overdueMs < store.time.peek() ? undefined : found
   function* withoutOverdue(keys: Iterable<KeyValue>): Generator<KeyValue> {

@@ -7,7 +7,7 @@ export function textOf(value: Uint8Array | undefined): string | undefined {
   return value && Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString()
 }
 
-export function parsed<T>(key: string, text: string | undefined): T | undefined {
+export function parseKvValue<T>(key: string, text: string | undefined): T | undefined {
   try {
     return text === undefined ? undefined : JSON.parse(text)
   } catch {

@@ -10,21 +10,21 @@ import type { AnyMachine } from '../../protocol/contract/apps/machines.js'
 import type { View } from '../../protocol/store/view.js'
 import { CatchUp } from './catch-up.js'
 import { versionOf } from './codec-version.js'
-import { Digests } from './digests.js'
+import { MachineDigests } from './digests.js'
 import { machineFailed, thrownMessage } from './failure.js'
-import { type CopyState, nextStep, type Step } from './next-step.js'
+import { type MachineCopyState, type MachineCopyStep, nextStep } from './next-step.js'
 import { ownBytes } from './plain-data.js'
-import { differs, outdated, unreplayable } from './replay-errors.js'
-import { type Result, Results, resultOf } from './results.js'
+import { divergedError, outdatedError, unreplayableError } from './replay-errors.js'
+import { type MachineResult, MachineResults, resultOf } from './results.js'
 import { restoreSnapshot, sliceMs, takeSnapshot } from './snapshots.js'
-import { type Wait, Waiters } from './waiters.js'
+import { Waiters, type WaitLimits } from './waiters.js'
 
 /** The tables of one period as a manager. */
-export interface Source {
+export interface MachineSource {
   view(): Pick<View, 'machines' | 'version'>
   /** Aborts when the peer stops being a manager. */
   readonly ended: AbortSignal
-  confirm(wait: Wait): Promise<void>
+  confirm(wait: WaitLimits): Promise<void>
   /** See `CatchUpDeps.refresh`. */
   refresh?(name: string): Promise<'done' | 'none'>
 }
@@ -42,7 +42,7 @@ export interface CopyReport {
 }
 
 /** The state at a log index, in the pieces of a checkpoint. */
-export interface Capture {
+export interface CapturedState {
   readonly index: number
   readonly pieces: readonly Uint8Array[]
 }
@@ -56,7 +56,7 @@ const confirmMs = 5_000
 const repeatMs = 60_000
 const restartHint = 'correct the machine, then restart this peer'
 
-export class Copy {
+export class MachineCopy {
   readonly name: string
   readonly machine: AnyMachine
   /** 0 for code without a version. */
@@ -64,10 +64,10 @@ export class Copy {
   readonly #clock: Clock
   readonly #logger: Logger
   readonly #waiters: Waiters
-  #source: Source | undefined
-  #position: CopyState['position']
-  #failed: (NonNullable<CopyState['failed']> & { readonly error: SkeinError }) | undefined
-  #results = new Results()
+  #source: MachineSource | undefined
+  #position: MachineCopyState['position']
+  #failed: (NonNullable<MachineCopyState['failed']> & { readonly error: SkeinError }) | undefined
+  #results = new MachineResults()
   /** The asynchronous method of the app that is running. No command is applied meanwhile. */
   #inside: 'snapshot' | 'restore' | undefined
   #restoreBeganMs = 0
@@ -76,7 +76,7 @@ export class Copy {
   /** Why the last request for a checkpoint failed. */
   #stuck: string | undefined
   readonly #catchUp: CatchUp
-  #digests = new Digests(Number.POSITIVE_INFINITY)
+  #digests = new MachineDigests(Number.POSITIVE_INFINITY)
   #compared: Digest | undefined
   /** The first difference since the last `restore`. */
   #difference: SkeinError | undefined
@@ -145,7 +145,7 @@ export class Copy {
   }
 
   /** Follows these tables until they end. The object keeps its state, and continues from there with the next tables. */
-  follow(source: Source): void {
+  follow(source: MachineSource): void {
     this.#source = source
     whenAborted(source.ended, () => {
       this.#source = undefined
@@ -166,7 +166,7 @@ export class Copy {
     return this.#record?.lastIndex ?? 0
   }
 
-  resultAt(index: number): Result | undefined {
+  resultAt(index: number): MachineResult | undefined {
     return this.#results.get(index)
   }
 
@@ -175,7 +175,7 @@ export class Copy {
    * @throws {SkeinError} ERR_SKEIN_MACHINE_FAILED, ERR_SKEIN_PRECONDITION (removed), ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED,
    * ERR_SKEIN_STOPPED, or what `action` throws
    */
-  async at<T>(index: number, action: () => T, wait: Wait): Promise<T> {
+  async at<T>(index: number, action: () => T, wait: WaitLimits): Promise<T> {
     if (this.#source === undefined) throw this.#stopped()
     const step = this.#inside === 'restore' ? undefined : this.#nextStep(this.#source)
     if (step?.type === 'halt') throw this.#haltError(step)
@@ -188,7 +188,7 @@ export class Copy {
    * Takes a snapshot that includes every command now in the tables. One call at a time.
    * @throws {SkeinError} as `at`
    */
-  async capture(wait: Wait): Promise<Capture> {
+  async capture(wait: WaitLimits): Promise<CapturedState> {
     return await this.at(this.lastIndex, () => this.#snapshot(), wait)
   }
 
@@ -211,13 +211,13 @@ export class Copy {
     this.#isAwake = false
   }
 
-  #nextStep(source: Source): Step {
+  #nextStep(source: MachineSource): MachineCopyStep {
     const { machines, version } = source.view()
     const state = { position: this.#position, failed: this.#failed, version: this.version, mayAdopt: this.#mayAdopt }
     return nextStep(state, machines.get(this.name), version)
   }
 
-  #applySlice(source: Source, { record, index: from }: Extract<Step, { type: 'apply' }>): void {
+  #applySlice(source: MachineSource, { record, index: from }: Extract<MachineCopyStep, { type: 'apply' }>): void {
     const untilMs = this.#clock.now() + sliceMs
     for (const stored of source.view().machines.commandsAfter(record, from)) {
       const { index, term, version } = stored
@@ -251,7 +251,7 @@ export class Copy {
     const own = this.#digests.between(digest.from, digest.to)
     if (own === undefined || own === digest.value) return
     // Without a version the copy goes on, because programs whose results differ harmlessly have always run.
-    const error = differs(this.name, digest, this.version)
+    const error = divergedError(this.name, digest, this.version)
     if (this.version > 0) this.#failed = { checkpoint: checkpoint.id, error }
     this.#difference ??= error
     this.#log('differs', error)
@@ -266,7 +266,7 @@ export class Copy {
       this.wake()
       return
     }
-    const failure = error ?? unreplayable(record, this.version)
+    const failure = error ?? unreplayableError(record, this.version)
     this.#stuck = thrownMessage(failure)
     this.#log('waits', failure)
     this.#waiters.failAll(failure)
@@ -279,7 +279,7 @@ export class Copy {
     this.#logger.error({ machine: this.name }, thrownMessage(error))
   }
 
-  async #restore(source: Source, { record, checkpoint }: Extract<Step, { type: 'restore' }>): Promise<void> {
+  async #restore(source: MachineSource, { record, checkpoint }: Extract<MachineCopyStep, { type: 'restore' }>): Promise<void> {
     this.#inside = 'restore'
     this.#restoreBeganMs = this.#clock.now()
     const cancel = this.#clock.after(slowRestoreMs, () =>
@@ -293,7 +293,7 @@ export class Copy {
       if (unread !== undefined) this.#log('unread', unread)
       this.#missingState = checkpoint.index > record.id ? unread : undefined
       this.#results = results
-      this.#digests = new Digests(checkpoint.index)
+      this.#digests = new MachineDigests(checkpoint.index)
       this.#position = { id: record.id, index: checkpoint.index }
       this.#failed = this.#difference = this.#stuck = undefined
     } catch (cause) {
@@ -305,7 +305,7 @@ export class Copy {
     if (this.#failed === undefined) this.#waiters.releaseUpTo(checkpoint.index)
   }
 
-  async #snapshot(): Promise<Capture> {
+  async #snapshot(): Promise<CapturedState> {
     const source = this.#source
     const record = source?.view().machines.get(this.name)
     if (source === undefined || record === undefined) throw this.#stopped()
@@ -330,11 +330,11 @@ export class Copy {
     this.#logger.error({ machine: this.name }, error.message)
   }
 
-  #haltError({ reason }: Extract<Step, { type: 'halt' }>): SkeinError {
+  #haltError({ reason }: Extract<MachineCopyStep, { type: 'halt' }>): SkeinError {
     if (reason === 'failed' && this.#failed !== undefined) return this.#failed.error
     const record = this.#record
     if (reason === 'outdated' && record !== undefined) {
-      const error = outdated(record, this.version)
+      const error = outdatedError(record, this.version)
       this.#log(reason, error)
       return error
     }

@@ -1,10 +1,10 @@
 /** Digests of what `apply` gave, over any range of the recent commands. Pure. */
 import { crc32 } from 'node:zlib'
 import { encode } from '../../base/wire/codec.js'
-import type { Result } from './results.js'
+import type { MachineResult } from './results.js'
 
 /** Keeps running sums, so that copies which restored different checkpoints can compare the commands that both applied. */
-export class Digests {
+export class MachineDigests {
   /** The index before the first command that is kept, then the index of each command. */
   #indexes: number[]
   #sums = [0]
@@ -18,7 +18,7 @@ export class Digests {
     return this.#indexes[0] as number
   }
 
-  add(index: number, result: Result): void {
+  add(index: number, result: MachineResult): void {
     this.#indexes.push(index)
     this.#sums.push(((this.#sums.at(-1) as number) + hashOf(index, result)) >>> 0)
   }
@@ -49,7 +49,7 @@ export class Digests {
 }
 
 /** Leaves out an error's message, which may differ between versions of Node. */
-function hashOf(index: number, result: Result): number {
+function hashOf(index: number, result: MachineResult): number {
   const code = result.type === 'threw' ? result.code : ''
   const sum = crc32(result.type === 'value' ? hashedBytesOf(result.value) : `${result.type} ${code}`, index >>> 0)
   // CRC is linear. Without mixing, the changes of several results could cancel out in the sum.

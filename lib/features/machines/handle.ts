@@ -12,8 +12,8 @@ import { versionOf } from './codec-version.js'
 import { machineFailed, thrownMessage } from './failure.js'
 import type { OwnMachines } from './own-machines.js'
 import { copyPlain, decodePlain, encodePlain, plainDataHint } from './plain-data.js'
-import type { Result } from './results.js'
-import type { Wait } from './waiters.js'
+import type { MachineResult } from './results.js'
+import type { WaitLimits } from './waiters.js'
 
 export interface MachineHandleDeps {
   readonly caller: ControlCaller
@@ -98,7 +98,12 @@ async function read<T>(deps: MachineHandleDeps, name: string, look: () => T, o: 
 }
 
 /** Waits for a manager's own copy, so that its next read sees the command. That copy also has results that cannot travel. */
-async function ownResult(deps: MachineHandleDeps, name: string, index: number, wait: Wait): Promise<Result | undefined> {
+async function ownResult(
+  deps: MachineHandleDeps,
+  name: string,
+  index: number,
+  wait: WaitLimits,
+): Promise<MachineResult | undefined> {
   const { own } = deps
   const copy = own?.running(keyOf(deps, name))
   if (copy === undefined) return undefined

@@ -1,15 +1,19 @@
 /** The RPC methods of an app's state machines. */
 
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
-import type { Writer } from '../../control/manager/api/writer.js'
+import type { CommandWriter } from '../../control/manager/api/writer.js'
 import { type Machine, machineKey, plainName } from '../../model/apps/machine.js'
 import { inNamespace, type Visibility } from '../../model/tenants/namespace.js'
 import type { MachineInfo, machineMethods } from '../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { Store } from '../../protocol/store/store.js'
-import type { Router } from './hub/router.js'
+import type { MachineRouter } from './hub/router.js'
 
-export function machineHandlers(store: Store, router: Router, { submit, once }: Writer): Handlers<keyof typeof machineMethods> {
+export function machineHandlers(
+  store: Store,
+  router: MachineRouter,
+  { submit, once }: CommandWriter,
+): Handlers<keyof typeof machineMethods> {
   return {
     'machines.propose': (params, context) => router.propose(keyed(params, context), headOf(context)),
     'machines.query': (params, context) => router.query(keyed(params, context), headOf(context)),

@@ -4,7 +4,7 @@
  */
 export { checkMachines } from './check-machine.js'
 export { noThreadMessage } from './client.js'
-export { briefRestoreMs, type Copy, type CopyReport } from './copy.js'
+export { briefRestoreMs, type CopyReport, type MachineCopy } from './copy.js'
 export { machineFailed, thrownMessage } from './failure.js'
 export { OwnMachines } from './own-machines.js'
 export { decodePlain } from './plain-data.js'

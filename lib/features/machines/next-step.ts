@@ -1,7 +1,7 @@
 /** Decides what a manager's copy of a machine does next. Pure. */
 import type { Checkpoint, Machine } from '../../model/apps/machine.js'
 
-export interface CopyState {
+export interface MachineCopyState {
   /** The machine's id, and the log index that the app's object has reached. Undefined while the object is as the app made it. */
   readonly position: { readonly id: number; readonly index: number } | undefined
   /** Set after the app's code failed, with the id of the checkpoint at that time. */
@@ -12,7 +12,7 @@ export interface CopyState {
   readonly mayAdopt?: boolean
 }
 
-export type Step =
+export type MachineCopyStep =
   | { readonly type: 'restore'; readonly record: Machine; readonly checkpoint: Checkpoint }
   /** The object is sound at `index`, and the tail has later commands. */
   | { readonly type: 'apply'; readonly record: Machine; readonly index: number }
@@ -24,7 +24,7 @@ export type Step =
   | { readonly type: 'halt'; readonly reason: 'failed' | 'removed' | 'outdated' }
 
 /** @param version The log index that the tables have reached. */
-export function nextStep(state: CopyState, record: Machine | undefined, version: number): Step {
+export function nextStep(state: MachineCopyState, record: Machine | undefined, version: number): MachineCopyStep {
   const { position, failed, version: own = 0, mayAdopt } = state
   // After a second promotion, the tables start empty and are behind the object.
   if (position !== undefined && version < position.index)

@@ -11,9 +11,9 @@ import type { AnyMachine, MachineMaker } from '../../protocol/contract/apps/mach
 import type { Store } from '../../protocol/store/store.js'
 import { checkMachine, isMaker } from './check-machine.js'
 import { versionWarner } from './codec-version.js'
-import { Copy, type Source } from './copy.js'
+import { MachineCopy, type MachineSource } from './copy.js'
 import { thrownMessage } from './failure.js'
-import { type Wait, Waiters } from './waiters.js'
+import { Waiters, type WaitLimits } from './waiters.js'
 
 export interface OwnMachinesDeps {
   readonly clock: Clock
@@ -23,10 +23,10 @@ export interface OwnMachinesDeps {
 }
 
 /** What the copies need of a running manager. */
-export interface Replica extends Pick<Source, 'refresh'> {
+export interface ManagerAccess extends Pick<MachineSource, 'refresh'> {
   readonly store: Pick<Store, 'view' | 'onWrite'>
   /** Resolves when the tables include every write committed before the call. */
-  confirm(wait: Wait): Promise<void>
+  confirm(wait: WaitLimits): Promise<void>
 }
 
 /** The objects that managers of this process apply commands to. Two copies with one object would apply each command twice. */
@@ -35,7 +35,7 @@ const inUse = new WeakSet<object>()
 const spent = new WeakSet<object>()
 
 interface Entry {
-  readonly copy: Copy
+  readonly copy: MachineCopy
   /** By a `MachineMaker`, which can make another. */
   readonly isMade: boolean
   /** The ids that the namespace and the machine had when this copy first saw them. */
@@ -54,7 +54,7 @@ export class OwnMachines {
   readonly #makers = new Map<string, MachineMaker>()
   /** Calls that wait until a machine is named, or until a manager is attached. */
   readonly #changes: Waiters
-  #attached: Replica | undefined
+  #attached: ManagerAccess | undefined
   #isHurrying = false
 
   constructor(deps: OwnMachinesDeps) {
@@ -64,7 +64,7 @@ export class OwnMachines {
   }
 
   /** A running manager makes the copy if it has a maker for the name. */
-  get(name: string): Copy | undefined {
+  get(name: string): MachineCopy | undefined {
     const entry = this.#entries.get(name)
     if (entry === undefined) return this.#make(name)
     if (!entry.isMade || !this.#isOutlived(entry)) return entry.copy
@@ -103,7 +103,7 @@ export class OwnMachines {
    * Starts the copies on a manager's tables. Returns a function that stops them.
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if another peer of this process runs one of the objects
    */
-  attach(replica: Replica): () => void {
+  attach(replica: ManagerAccess): () => void {
     for (const { copy } of this.#entries.values()) if (inUse.has(copy.machine)) throw sharedObject(copy.name)
     this.#attached = replica
     for (const entry of this.#entries.values()) this.#start(entry, replica)
@@ -119,7 +119,7 @@ export class OwnMachines {
   }
 
   /** Wakes only the copies whose records were written, so that a command costs the same beside a thousand other machines. */
-  #wakeWritten(store: Replica['store']): () => void {
+  #wakeWritten(store: ManagerAccess['store']): () => void {
     const written = new Set<string>()
     let observed: { readonly machines: unknown; readonly end: () => void } | undefined
     const wake = (): void => {
@@ -161,7 +161,7 @@ export class OwnMachines {
   }
 
   /** Never throws, because the store's listeners call it. */
-  #make(name: string): Copy | undefined {
+  #make(name: string): MachineCopy | undefined {
     const [make, tenant, view] = [this.#makers.get(plainName(name)), tenantOf(name), this.#attached?.store.view()]
     if (make === undefined || view === undefined || (tenant !== undefined && view.namespace(tenant) === undefined))
       return undefined
@@ -184,16 +184,16 @@ export class OwnMachines {
     if (isTaken || spent.has(machine)) throw sharedObject(name)
   }
 
-  #enter(name: string, machine: AnyMachine, { isMade }: Pick<Entry, 'isMade'>): Copy {
+  #enter(name: string, machine: AnyMachine, { isMade }: Pick<Entry, 'isMade'>): MachineCopy {
     this.warnOfVersion(plainName(name), machine.codec)
-    const entry = { copy: new Copy(name, machine, this.#deps), isMade }
+    const entry = { copy: new MachineCopy(name, machine, this.#deps), isMade }
     this.#entries.set(name, entry)
     if (this.#attached !== undefined) this.#start(entry, this.#attached)
     if (!isMade) this.#changes.releaseAt(0)
     return entry.copy
   }
 
-  #start(entry: Entry, replica: Replica): void {
+  #start(entry: Entry, replica: ManagerAccess): void {
     const { machine } = entry.copy
     entry.ended = new AbortController()
     const { signal: ended } = entry.ended
@@ -216,7 +216,7 @@ export class OwnMachines {
   }
 
   /** Asks the leader for its commit index, which it would otherwise hold back for a moment. */
-  hurry(wait: Wait): void {
+  hurry(wait: WaitLimits): void {
     if (this.#attached === undefined || this.#isHurrying) return
     this.#isHurrying = true
     const done = (): void => {
@@ -231,24 +231,24 @@ export class OwnMachines {
   }
 
   /** Undefined on a worker too. */
-  running(name: string): Copy | undefined {
+  running(name: string): MachineCopy | undefined {
     return this.#attached && this.get(name)
   }
 
   /** The running manager. Waits during a promotion, and returns undefined on a worker. */
-  async replica(wait: Wait): Promise<Replica | undefined> {
+  async replica(wait: WaitLimits): Promise<ManagerAccess | undefined> {
     await this.#until(() => this.#attached !== undefined || !this.#deps.isManager(), wait)
     return this.#attached
   }
 
   /** Returns undefined if the app does not name the machine in time. */
-  async named(name: string, wait: Wait): Promise<Copy | undefined> {
+  async named(name: string, wait: WaitLimits): Promise<MachineCopy | undefined> {
     await this.#until(() => this.get(name) !== undefined, wait)
     return this.get(name)
   }
 
   /** Resolves when the condition holds or the deadline has passed. @throws {SkeinError} ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED */
-  async #until(holds: () => boolean, wait: Wait): Promise<void> {
+  async #until(holds: () => boolean, wait: WaitLimits): Promise<void> {
     const { clock } = this.#deps
     const endMs = clock.now() + wait.deadlineMs
     try {

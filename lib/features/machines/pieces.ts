@@ -7,7 +7,7 @@
 export const pieceBytes = 256 * 1024
 export const lengthBytes = 4
 
-export class PieceWriter {
+export class CheckpointPieceWriter {
   readonly #pieces: Buffer[] = []
   sizeBytes = 0
 

@@ -9,7 +9,7 @@ const depthMax = 32
 /** At least what the wire adds to one value. */
 const valueBytes = 9
 
-export type Copied =
+export type CloneResult =
   /** `sizeBytes` is at least the encoded size. */
   | { readonly ok: true; readonly value: unknown; readonly sizeBytes: number }
   | { readonly ok: false; readonly reason: string; readonly sizeBytes: number }
@@ -19,7 +19,7 @@ export const plainDataHint = 'use null, booleans, numbers, strings, dates, bytes
 class NotPlain extends Error {}
 
 /** Makes a deep copy, so that later changes of the original do not reach it. Never throws. */
-export function copyPlain(value: unknown): Copied {
+export function copyPlain(value: unknown): CloneResult {
   const counter = { sizeBytes: valueBytes }
   try {
     return { ok: true, value: copyOf(value, 0, counter), sizeBytes: counter.sizeBytes }

@@ -10,7 +10,7 @@ import { thrownMessage } from './failure.js'
 import { copyPlain, encodePlain, plainDataHint } from './plain-data.js'
 
 /** As `MachineResponse`, before it travels. `own` is the app's value or exception, and exists only where the method ran. */
-export type Result = { readonly sizeBytes: number } & (
+export type MachineResult = { readonly sizeBytes: number } & (
   | { readonly type: 'value'; readonly value: unknown }
   | { readonly type: 'threw'; readonly words: string; readonly code?: string; readonly own?: unknown }
   | { readonly type: 'local'; readonly words: string; readonly own?: unknown }
@@ -25,7 +25,7 @@ const savedBytesMax = 128 * 1024
 const opaqueBytes = 1024
 
 /** Runs a method of the app. Never throws. */
-export function resultOf(method: 'apply' | 'query', run: () => unknown): Result {
+export function resultOf(method: 'apply' | 'query', run: () => unknown): MachineResult {
   try {
     const own = run()
     if (dismissPromise(own))
@@ -41,7 +41,7 @@ export function resultOf(method: 'apply' | 'query', run: () => unknown): Result 
   }
 }
 
-export function machineResponseOf(result: Result | undefined): MachineResponse {
+export function machineResponseOf(result: MachineResult | undefined): MachineResponse {
   if (result === undefined)
     return { type: 'missing', words: 'the command was applied once, but its result is no longer retained' }
   if (result.type === 'value') return { type: 'value', data: encodePlain(result.value) }
@@ -50,28 +50,28 @@ export function machineResponseOf(result: Result | undefined): MachineResponse {
 }
 
 /** The newest results by log index. */
-export class Results {
-  readonly #byIndex = new Map<number, Result>()
+export class MachineResults {
+  readonly #byIndex = new Map<number, MachineResult>()
   /** A Map's iterator also visits later entries. A new iterator would first skip all the deleted ones. */
   readonly #oldest = this.#byIndex.entries()
   #sizeBytes = 0
 
   /** The inverse of `save`. */
-  static load(saved: Uint8Array): Results {
-    const results = new Results()
-    for (const [index, result] of decode(saved, saved.length) as [number, Result][]) results.add(index, result)
+  static load(saved: Uint8Array): MachineResults {
+    const results = new MachineResults()
+    for (const [index, result] of decode(saved, saved.length) as [number, MachineResult][]) results.add(index, result)
     return results
   }
 
-  get(index: number): Result | undefined {
+  get(index: number): MachineResult | undefined {
     return this.#byIndex.get(index)
   }
 
-  add(index: number, result: Result): void {
+  add(index: number, result: MachineResult): void {
     this.#byIndex.set(index, result)
     this.#sizeBytes += result.sizeBytes
     while (this.#byIndex.size > 1 && (this.#byIndex.size > retainedMax || this.#sizeBytes > retainedBytesMax)) {
-      const [oldest, { sizeBytes }] = this.#oldest.next().value as [number, Result]
+      const [oldest, { sizeBytes }] = this.#oldest.next().value as [number, MachineResult]
       this.#byIndex.delete(oldest)
       this.#sizeBytes -= sizeBytes
     }

@@ -6,8 +6,8 @@ import { restoreFrom } from '../../base/machines/checks.js'
 import { setImmediate } from '../../base/timers.js'
 import { checkpointBytesMax } from '../../model/apps/machine.js'
 import type { AnyMachine } from '../../protocol/contract/apps/machines.js'
-import { chunksOf, lengthBytes, PieceWriter } from './pieces.js'
-import { Results } from './results.js'
+import { CheckpointPieceWriter, chunksOf, lengthBytes } from './pieces.js'
+import { MachineResults } from './results.js'
 
 /** The app's code runs this long before Raft gets a turn. */
 export const sliceMs = 4
@@ -20,11 +20,11 @@ export const snapshotSilenceMs = 5_000
  */
 export async function takeSnapshot(
   machine: AnyMachine,
-  results: Results,
+  results: MachineResults,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<readonly Uint8Array[]> {
-  const writer = new PieceWriter()
+  const writer = new CheckpointPieceWriter()
   writer.add(results.save())
   // `AbortSignal.any` would leave an entry in the manager's signal for every checkpoint.
   const over = new AbortController()
@@ -62,9 +62,9 @@ export async function restoreSnapshot(
   pieces: readonly Uint8Array[],
   clock: Clock,
   version?: number,
-): Promise<{ readonly results: Results; readonly isUnread: boolean }> {
+): Promise<{ readonly results: MachineResults; readonly isUnread: boolean }> {
   const chunks = chunksOf(pieces)
-  const results = Results.load(chunks.next().value as Buffer)
+  const results = MachineResults.load(chunks.next().value as Buffer)
   const outcome = await restoreFrom(withYields(chunks, clock), (all) =>
     machine.restore(all, version === undefined ? {} : { version }),
   )

@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 
-export type Wait = Pick<CallHead, 'deadlineMs' | 'signal'>
+export type WaitLimits = Pick<CallHead, 'deadlineMs' | 'signal'>
 
 interface Waiter {
   run(): void
@@ -24,7 +24,7 @@ export class Waiters {
    * Resolves with the result of `action`, which runs synchronously when the index is released.
    * @throws {SkeinError} ERR_SKEIN_ABORTED, or the error of `late`, `failAll` or `action`
    */
-  wait<T>(index: number, action: () => T, { deadlineMs, signal }: Wait, late: () => SkeinError): Promise<T> {
+  wait<T>(index: number, action: () => T, { deadlineMs, signal }: WaitLimits, late: () => SkeinError): Promise<T> {
     return new Promise((resolve, reject) => {
       const waiters = this.#byIndex.get(index) ?? new Set()
       const undo = [this.#clock.after(deadlineMs, () => waiter.fail(late()))]

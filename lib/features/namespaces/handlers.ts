@@ -2,12 +2,12 @@
 
 import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
-import { byName, fits } from '../../control/manager/api/filter.js'
+import { byName, matchesListFilter } from '../../control/manager/api/filter.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { checkChange } from '../../control/manager/api/namespace-policy.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
 import { rejectForeign } from '../../control/manager/api/visibility.js'
-import type { Writer } from '../../control/manager/api/writer.js'
+import type { CommandWriter } from '../../control/manager/api/writer.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { levelOf } from '../../model/level.js'
 import { checkLabels } from '../../model/nodes/check-node.js'
@@ -23,7 +23,7 @@ import { rejectUnboundVolumes } from '../volumes/handlers.js'
 
 export function namespaceHandlers(
   deps: ControlDeps,
-  { submit, once }: Writer,
+  { submit, once }: CommandWriter,
 ): Handlers<Exclude<keyof typeof namespaceMethods, PurgeMethod>> {
   const { store, engines } = deps
   const view = () => store.view()
@@ -58,7 +58,7 @@ export function namespaceHandlers(
     'namespaces.list': async ({ filter }, { principal }) => {
       const ownNamespace = confinedNamespaceOf(principal)
       const all = ownNamespace === undefined ? [defaultOf(view()), ...view().namespaces()] : [recordOf(ownNamespace)]
-      const found = all.filter((each) => fits(each, filter)).sort(byName)
+      const found = all.filter((each) => matchesListFilter(each, filter)).sort(byName)
       return { items: found.map(present), version: view().version, stale: false }
     },
     'namespaces.update': async ({ name, labels, settings = {}, version }, context) => {

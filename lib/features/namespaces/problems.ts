@@ -1,6 +1,6 @@
 /** Finds the purges that do not end. Pure. */
 
-import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
+import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
 import { recovered } from '../../control/manager/problem-outcome.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { contentsOf } from '../../protocol/store/resources/namespace/queries.js'
@@ -12,7 +12,7 @@ const graceMs = 60_000
 /** A purge that is no longer found has removed its namespace. */
 export const purgeProblems = { finders: [findPurges], endings: { purge: () => recovered } }
 
-export function* findPurges({ view, nowMs }: ProblemContext): Generator<Found> {
+export function* findPurges({ view, nowMs }: ProblemContext): Generator<FoundProblem> {
   for (const { id, name, isPurging, updatedAtMs } of view.namespaces()) {
     if (!isPurging) continue
     const left = Object.entries(contentsOf(view, name)).map(([sort, names]) => names.length > 0 && `${sort}: ${listOf(names)}`)
@@ -22,7 +22,7 @@ export function* findPurges({ view, nowMs }: ProblemContext): Generator<Found> {
       kind: 'volume',
       severity: 'warning',
       title: `The purge of namespace ${name} has not finished`,
-      detail: joined(...left, ...nodes) || 'an engine does not delete its volumes',
+      detail: joinNonEmpty(...left, ...nodes) || 'an engine does not delete its volumes',
       remedy: "if a node is down, bring it back or give it up with skein node rm --force; otherwise see the leader's log",
       sinceMs: updatedAtMs,
       graceMs,

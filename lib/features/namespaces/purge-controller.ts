@@ -4,7 +4,7 @@ import { messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { ControlServer } from '../../control/manager/api/control-server.js'
 import { type ControllerDeps, type ControllerLoop, controllerLoop } from '../../control/manager/controllers/controller.js'
-import type { Engines } from '../../control/manager/engines/engines.js'
+import type { NodeEngines } from '../../control/manager/engines/engines.js'
 import type { NamespaceRef } from '../../model/tenants/namespace.js'
 import { scopeOf } from '../../model/tenants/scope.js'
 import { headOf } from '../../protocol/contract/call-options.js'
@@ -15,7 +15,7 @@ import { awaitedNodes, isDataAbandoned, nextPurgeOps, volumeHolders } from './pu
 interface PurgeDeps extends ControllerDeps {
   readonly store: Store
   readonly control: Pick<ControlServer, 'carryOut'>
-  readonly engines: Pick<Engines, 'call' | 'callAll' | 'nodes'>
+  readonly engines: Pick<NodeEngines, 'call' | 'callAll' | 'nodes'>
 }
 
 /** Between two checks of tasks that are stopping. After an error the pause doubles, because each attempt asks every engine. */

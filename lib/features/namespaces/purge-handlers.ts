@@ -1,7 +1,7 @@
 /** The RPC methods that list and begin a purge. */
 
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
-import type { Writer } from '../../control/manager/api/writer.js'
+import type { CommandWriter } from '../../control/manager/api/writer.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import type { NamespaceContent } from '../../protocol/contract/namespaces.js'
 import { contentsOf, findNamespace } from '../../protocol/store/resources/namespace/queries.js'
@@ -13,7 +13,7 @@ const namesMax = 100
 
 export function purgeHandlers(
   store: Pick<Store, 'view' | 'time'>,
-  { submit, once }: Writer,
+  { submit, once }: CommandWriter,
   volumes: Handlers<'volumes.list'>,
 ): Handlers<PurgeMethod> {
   const view = () => store.view()

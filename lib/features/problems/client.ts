@@ -1,7 +1,7 @@
 /** The public `problems`, `webhook`, `doctor` and `bugReport`. */
 
 import { isOneOf, messageOf } from '../../base/errors.js'
-import { withoutUndefined } from '../../base/filled.js'
+import { withoutUndefined } from '../../base/required-defined.js'
 import type { ClientDeps } from '../../control/client/calls.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'

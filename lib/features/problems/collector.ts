@@ -4,13 +4,13 @@ import type { Clock } from '../../base/clock.js'
 import { isProduction } from '../../base/system.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { ProblemContext } from '../../control/manager/problem-context.js'
-import type { End } from '../../control/manager/problem-outcome.js'
+import type { ProblemResolution } from '../../control/manager/problem-outcome.js'
 import type { Node } from '../../model/nodes/node.js'
 import { describeTaskReason } from '../../model/reasons/task.js'
 import { allNamespaces } from '../../model/tenants/namespace.js'
 import type { ProblemList } from '../../protocol/contract/insight/problems.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
-import { type Audience, type Dated, findAll, listFor } from './list.js'
+import { type DatedProblem, findAll, listFor, type ProblemVisibility } from './list.js'
 import { ListenerWatch } from './listener-watch.js'
 import { findUnchecked } from './of-nodes.js'
 import { OpenProblems } from './open-problems.js'
@@ -32,7 +32,7 @@ export class ProblemCollector {
   readonly listeners: ListenerWatch
   readonly #deps: CollectorDeps
   readonly #certificates: () => ProblemContext['certificates']
-  readonly #findThrottled: (key: string) => readonly Dated[]
+  readonly #findThrottled: (key: string) => readonly DatedProblem[]
   #open: OpenProblems | undefined
   #checkedAtMs = Number.NEGATIVE_INFINITY
   #leaderlessSinceMs: number | undefined
@@ -77,7 +77,7 @@ export class ProblemCollector {
   }
 
   /** All problems, before they are folded. */
-  collect(): readonly Dated[] {
+  collect(): readonly DatedProblem[] {
     return this.#findThrottled(`${this.isLed} ${this.webhookFailure}`)
   }
 
@@ -86,11 +86,11 @@ export class ProblemCollector {
     return this.#open?.seenIds() ?? []
   }
 
-  endOf(id: string): End | undefined {
+  endOf(id: string): ProblemResolution | undefined {
     return this.#open?.endOf(id)
   }
 
-  list(audience: Audience): ProblemList {
+  list(audience: ProblemVisibility): ProblemList {
     const problems = this.collect()
     const all = listFor(problems, audience)
     const lost = problems.find(({ id }) => id === 'quorum')
@@ -121,7 +121,7 @@ export class ProblemCollector {
     }
   }
 
-  #find(): readonly Dated[] {
+  #find(): readonly DatedProblem[] {
     const { clock, store, node: self, load, pendingReason, waitsFor, voters, usage } = this.#deps
     const [view, nowMs, wallMs, isSilent] = [store.view(), store.time.peek(), clock.wallMs(), this.#silence()]
     const { all } = voters()

@@ -1,15 +1,15 @@
 /** Makes the one list: finds every problem, folds effects into their causes, and puts the worst first. Pure. */
 
 import type { ManagerFeature } from '../../control/manager/feature.js'
-import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
+import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../model/tenants/namespace-flag.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
 
-export type Dated = Found & { readonly sinceMs: number }
+export type DatedProblem = FoundProblem & { readonly sinceMs: number }
 
 /** What a caller may see. Everybody sees the loss of the quorum, because it makes every response stale. */
-export interface Audience {
+export interface ProblemVisibility {
   /** Absent: all namespaces. */
   readonly namespace?: string
   readonly seesCluster: boolean
@@ -40,7 +40,7 @@ const textCharsMax = 1_000
 /** Only a cycle of dependencies makes a longer chain of causes. */
 const chainMax = 100
 
-export function findAll(context: ProblemContext, features: readonly ManagerFeature[]): readonly Found[] {
+export function findAll(context: ProblemContext, features: readonly ManagerFeature[]): readonly FoundProblem[] {
   return features.flatMap(({ problems }) => problems?.finders ?? []).flatMap((find) => [...find(context)])
 }
 
@@ -48,8 +48,10 @@ export function findAll(context: ProblemContext, features: readonly ManagerFeatu
  * Dates each problem, and leaves out those within their grace time.
  * @param before The result `sinceMs` of the last check. Records alone would move the beginning, as old attempts are deleted.
  */
-export function dated(found: readonly Found[], before: ReadonlyMap<string, number>, nowMs: number) {
-  const all = found.map((each): Dated => ({ ...each, sinceMs: Math.min(each.sinceMs ?? nowMs, before.get(each.id) ?? nowMs) }))
+export function dateProblems(found: readonly FoundProblem[], before: ReadonlyMap<string, number>, nowMs: number) {
+  const all = found.map(
+    (each): DatedProblem => ({ ...each, sinceMs: Math.min(each.sinceMs ?? nowMs, before.get(each.id) ?? nowMs) }),
+  )
   return {
     problems: all.filter(({ sinceMs, graceMs = 0 }) => nowMs - sinceMs >= graceMs),
     sinceMs: new Map<string, number>(all.map(({ id, sinceMs }) => [id, sinceMs])),
@@ -57,11 +59,11 @@ export function dated(found: readonly Found[], before: ReadonlyMap<string, numbe
 }
 
 /** An effect whose cause the audience may not see keeps an entry of its own. */
-export function listFor(all: readonly Dated[], { namespace, seesCluster }: Audience): readonly Problem[] {
-  const isSeen = ({ id, scope }: Dated): boolean =>
+export function listFor(all: readonly DatedProblem[], { namespace, seesCluster }: ProblemVisibility): readonly Problem[] {
+  const isSeen = ({ id, scope }: DatedProblem): boolean =>
     scope === undefined ? seesCluster || id === 'quorum' : namespace === undefined || scope === namespace
   const byId = new Map(all.filter(isSeen).map((each) => [each.id, each]))
-  const effects = new Map<Dated, Dated[]>()
+  const effects = new Map<DatedProblem, DatedProblem[]>()
   for (const each of byId.values()) {
     const root = rootOf(each, byId)
     const its = effects.get(root) ?? []
@@ -77,7 +79,7 @@ export function listFor(all: readonly Dated[], { namespace, seesCluster }: Audie
     .map(([root, its]) => present(root, its.sort(byWeight), isStale))
 }
 
-function rootOf(problem: Dated, byId: ReadonlyMap<string, Dated>): Dated {
+function rootOf(problem: DatedProblem, byId: ReadonlyMap<string, DatedProblem>): DatedProblem {
   let root = problem
   for (let steps = 0; steps < chainMax; steps++) {
     // A problem that may be over must not hide one that is certain.
@@ -88,13 +90,13 @@ function rootOf(problem: Dated, byId: ReadonlyMap<string, Dated>): Dated {
   return problem
 }
 
-function worstOf(root: Dated, effects: readonly Dated[]): Dated {
+function worstOf(root: DatedProblem, effects: readonly DatedProblem[]): DatedProblem {
   return root.severity === 'warning' && effects.some(({ severity, unknown }) => severity === 'critical' && !unknown)
     ? { ...root, severity: 'critical' }
     : root
 }
 
-function byWeight(a: Dated, b: Dated): number {
+function byWeight(a: DatedProblem, b: DatedProblem): number {
   return (
     Number(!b.unknown) - Number(!a.unknown) ||
     Number(b.severity === 'critical') - Number(a.severity === 'critical') ||
@@ -104,14 +106,14 @@ function byWeight(a: Dated, b: Dated): number {
   )
 }
 
-function present(root: Dated, effects: readonly Dated[], isStale: boolean): Problem {
+function present(root: DatedProblem, effects: readonly DatedProblem[], isStale: boolean): Problem {
   const { id, kind, severity, title, scope, service, node, checkedAt } = worstOf(root, effects)
   const unknown = root.unknown ?? (isStale && !root.isLive && 'without a leader, the records may be out of date')
   const crash = root.crash ?? effects.find((each) => each.service === service && each.crash)?.crash
   // The title of the quorum's entry names the silent managers already.
   const named = effects.filter((each) => each.kind !== 'node')
   const more = named.length > effectsNamed && `and ${named.length - effectsNamed} more`
-  const detail = joined(
+  const detail = joinNonEmpty(
     root.detail,
     ...named
       .slice(0, effectsNamed)
@@ -127,9 +129,9 @@ function present(root: Dated, effects: readonly Dated[], isStale: boolean): Prob
     kind,
     severity,
     ...([root, ...effects].some(isOutage) && { outage: true }),
-    title: shortened(title, textCharsMax),
-    detail: shortened(detail, textCharsMax),
-    remedy: shortened(withFlag(root.remedy, root), textCharsMax),
+    title: truncateText(title, textCharsMax),
+    detail: truncateText(detail, textCharsMax),
+    remedy: truncateText(withFlag(root.remedy, root), textCharsMax),
     since: new Date(root.sinceMs),
     ...inNamespace(scope),
     ...(service !== undefined && { service }),
@@ -142,14 +144,14 @@ function present(root: Dated, effects: readonly Dated[], isStale: boolean): Prob
 }
 
 /** A critical problem of a workload fails its clients. A problem of the cluster itself says whether it does. */
-function isOutage({ outage, severity, scope, unknown }: Dated): boolean {
+function isOutage({ outage, severity, scope, unknown }: DatedProblem): boolean {
   return !unknown && (outage ?? (severity === 'critical' && scope !== undefined))
 }
 
-function withFlag(text: string, { scope }: Dated): string {
+function withFlag(text: string, { scope }: DatedProblem): string {
   return withNamespaceFlag(text, inNamespace(scope)?.namespace)
 }
 
-export function shortened(text: string, charsMax: number): string {
+export function truncateText(text: string, charsMax: number): string {
   return text.length <= charsMax ? text : `${text.slice(0, charsMax - 1).toWellFormed()}…`
 }

@@ -1,8 +1,8 @@
 /** Connects to the tasks of good services while no visitor shows that they still listen. The leader runs it. */
 
 import type { Clock } from '../../base/clock.js'
-import type { Listening } from '../../control/manager/problem-context.js'
-import type { NodeProxyResponse, Proxies } from '../../control/manager/proxies.js'
+import type { ListeningState } from '../../control/manager/problem-context.js'
+import type { NodeProxies, NodeProxyResponse } from '../../control/manager/proxies.js'
 import { isFailing } from '../../model/spec/health.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { isProven } from '../../model/tasks/rollout.js'
@@ -15,7 +15,7 @@ import type { UsageWatch } from '../usage/usage-watch.js'
 export interface ListenerDeps {
   readonly clock: Pick<Clock, 'wallMs'>
   readonly store: { view(): View }
-  readonly proxies: Pick<Proxies, 'call'>
+  readonly proxies: Pick<NodeProxies, 'call'>
   readonly usage: Pick<UsageWatch, 'lastRequests'>
 }
 
@@ -24,7 +24,7 @@ const probesMax = { services: 20, tasks: 32 }
 
 export class ListenerWatch {
   readonly #deps: ListenerDeps
-  readonly #results = new Map<string, Listening>()
+  readonly #results = new Map<string, ListeningState>()
   readonly #probing = new Set<string>()
 
   constructor(deps: ListenerDeps) {
@@ -32,7 +32,7 @@ export class ListenerWatch {
   }
 
   /** A served request counts like an accepted probe. */
-  of(service: string): Listening {
+  of(service: string): ListeningState {
     const result = this.#results.get(service) ?? { state: 'unknown', atMs: 0 }
     const last = this.#deps.usage.lastRequests(service)
     const isServed = last !== undefined && (last.servedSince > 0 || last.isMixed) && last.atMs > result.atMs

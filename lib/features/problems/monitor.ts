@@ -8,7 +8,7 @@ import { checkHosts } from '../../control/manager/engines/check-hosts.js'
 import type { AlarmState, WebhookSpec } from '../../protocol/contract/insight/problems.js'
 import { isRehearsal } from '../../protocol/store/resources/cluster/rebuild.js'
 import { type CollectorDeps, ProblemCollector } from './collector.js'
-import type { Reporter } from './webhook/reporter.js'
+import type { WebhookReporter } from './webhook/reporter.js'
 
 const checkIntervalMs = { withWebhook: 1_000, without: 10_000 } as const
 const requestTimeoutMs = 1_000
@@ -24,7 +24,7 @@ export class ProblemMonitor {
   readonly #stopping = new AbortController()
   readonly #ending = new AbortController()
   #sleep = new AbortController()
-  #reporter: { readonly receiver: string; readonly opened: Promise<Reporter> } | undefined
+  #reporter: { readonly receiver: string; readonly opened: Promise<WebhookReporter> } | undefined
   #work: Promise<void> = Promise.resolve()
   #checkAtMs = Number.NEGATIVE_INFINITY
 
@@ -116,16 +116,16 @@ export class ProblemMonitor {
     work.catch((error: unknown) => logger.debug({ error: messageOf(error) }, 'a host could not be checked again'))
   }
 
-  #openReporter(): Promise<Reporter> | undefined {
+  #openReporter(): Promise<WebhookReporter> | undefined {
     const receiver = this.#deps.store.view().webhook()?.receiver
     if (receiver !== this.#reporter?.receiver)
       this.#reporter = receiver === undefined ? undefined : { receiver, opened: this.#open(receiver) }
     return this.#reporter?.opened
   }
 
-  async #open(receiver: string): Promise<Reporter> {
+  async #open(receiver: string): Promise<WebhookReporter> {
     const [{ clock, store, storage, node, cluster, logger, leading, term }, { collector }] = [this.#deps, this]
-    const { Reporter } = await import('./webhook/reporter.js')
+    const { WebhookReporter: Reporter } = await import('./webhook/reporter.js')
     const deps = {
       clock,
       store,

@@ -1,7 +1,7 @@
 /** Finds the containers of Compose mode that their slots no longer use, although nobody has replaced them. Pure. */
 
-import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { closed, type Ending, nodeOutcome } from '../../control/manager/problem-outcome.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
+import { closedBecause, nodeOutcome, type ResolutionCheck } from '../../control/manager/problem-outcome.js'
 import type { SetAsideContainer } from '../../model/nodes/set-aside.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 
@@ -12,7 +12,7 @@ const causes: Readonly<Record<SetAsideContainer['reason'], string>> = {
   unknown: 'is stopped, and kept with its files; a manager was restored, or the node has missed a removal',
 }
 
-export function* findSetAsideContainers({ view }: ProblemContext): Generator<Found> {
+export function* findSetAsideContainers({ view }: ProblemContext): Generator<FoundProblem> {
   for (const node of view.nodes()) {
     const statuses = node.state === 'down' ? [] : Object.values(node.description?.driverStatus ?? {})
     for (const { name, service: id, reason } of statuses.flatMap(({ setAside = [] }) => setAside)) {
@@ -38,5 +38,5 @@ export function* findSetAsideContainers({ view }: ProblemContext): Generator<Fou
   }
 }
 
-export const endOfSetAsideContainer: Ending = (context, id) =>
-  nodeOutcome(context, id.split('/')[0] ?? '', () => closed('the container is gone'))
+export const endOfSetAsideContainer: ResolutionCheck = (context, id) =>
+  nodeOutcome(context, id.split('/')[0] ?? '', () => closedBecause('the container is gone'))

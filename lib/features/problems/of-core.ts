@@ -1,7 +1,13 @@
 /** The problems that belong to no other feature: of the quorum, nodes, services, controllers and the webhook. Pure. */
 
-import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { closed, nodeOutcome, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
+import {
+  closedBecause,
+  nodeOutcome,
+  type ProblemOutcome,
+  recovered,
+  unknownBecause,
+} from '../../control/manager/problem-outcome.js'
 import { describeDuplicates } from '../../model/nodes/duplicates.js'
 import { endOfSetAsideContainer, findSetAsideContainers } from './of-containers.js'
 import { endOfCrashes } from './of-crashes.js'
@@ -47,10 +53,10 @@ export const coreProblems = {
     accessKey: endOfExpiringKey,
     node: (context: ProblemContext, id: string) =>
       nodeOutcome(context, id, ({ name, isStalled }) =>
-        isStalled ? unknown(`${name} has not reported a finished write`) : recovered,
+        isStalled ? unknownBecause(`${name} has not reported a finished write`) : recovered,
       ),
-    duplicate: () => closed('the other side no longer responds at the join addresses'),
-    clone: () => closed('no second machine has claimed the node lately'),
+    duplicate: () => closedBecause('the other side no longer responds at the join addresses'),
+    clone: () => closedBecause('no second machine has claimed the node lately'),
     host: endOfHost,
     lag: endOfLag,
     dial: endOfDial,
@@ -72,12 +78,12 @@ export const coreProblems = {
 }
 
 /** The kind is `host`, which clients of earlier releases know. */
-function findDuplicates({ duplicates = [], self }: ProblemContext): readonly Found[] {
+function findDuplicates({ duplicates = [], self }: ProblemContext): readonly FoundProblem[] {
   if (duplicates.length === 0) return []
   return [{ id: 'duplicate', kind: 'host', severity: 'critical', ...describeDuplicates(duplicates), node: self, isLive: true }]
 }
 
-function* findClones({ view, rivals = [] }: ProblemContext): Generator<Found> {
+function* findClones({ view, rivals = [] }: ProblemContext): Generator<FoundProblem> {
   for (const { node, holder, refused } of rivals) {
     const name = view.node(node)?.name
     if (name === undefined) continue
@@ -94,13 +100,13 @@ function* findClones({ view, rivals = [] }: ProblemContext): Generator<Found> {
   }
 }
 
-function findByNodes(context: ProblemContext): readonly Found[] {
+function findByNodes(context: ProblemContext): readonly FoundProblem[] {
   const nodes = findNodes(context)
   return [...nodes.values(), ...findServices(context, nodes), ...findHosts(context, nodes)]
 }
 
 /** The kind is `host`, which clients of earlier releases know. */
-function* findControllers({ view, self, controllers = [] }: ProblemContext): Generator<Found> {
+function* findControllers({ view, self, controllers = [] }: ProblemContext): Generator<FoundProblem> {
   const leader = view.node(self)?.name ?? self
   for (const { name, lastingError } of controllers)
     if (lastingError !== undefined)
@@ -117,14 +123,14 @@ function* findControllers({ view, self, controllers = [] }: ProblemContext): Gen
 
 /** A change of leader proves nothing until the new leader's controller has succeeded. */
 function endOfController({ controllers }: ProblemContext, name: string): ProblemOutcome {
-  if (controllers === undefined) return unknown('only the leader does this work')
+  if (controllers === undefined) return unknownBecause('only the leader does this work')
   const controller = controllers.find((each) => each.name === name)
   if (controller === undefined && controllers.every(({ isWell }) => isWell))
-    return closed("the leader's release has no such work")
-  return controller?.isWell ? recovered : unknown('the work has not succeeded on this leader yet')
+    return closedBecause("the leader's release has no such work")
+  return controller?.isWell ? recovered : unknownBecause('the work has not succeeded on this leader yet')
 }
 
-function findWebhook({ webhookFailure: detail }: ProblemContext): readonly Found[] {
+function findWebhook({ webhookFailure: detail }: ProblemContext): readonly FoundProblem[] {
   if (detail === undefined) return []
   const remedy = 'fix the receiver, then run skein webhook test; or change it with skein webhook set'
   return [

@@ -1,7 +1,13 @@
 /** Finds slow crash loops, such as a memory leak causes: the task runs nearly all the time, but keeps dying. Pure. */
 
-import { counted, crashOf, type Found, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
-import { closed, type Ending, recovered, serviceOutcome } from '../../control/manager/problem-outcome.js'
+import {
+  crashOf,
+  type FoundProblem,
+  type ProblemContext,
+  pluralize,
+  tasksProblemId,
+} from '../../control/manager/problem-context.js'
+import { closedBecause, type ResolutionCheck, recovered, serviceOutcome } from '../../control/manager/problem-outcome.js'
 import { isCurrent } from '../../control/orchestrator/index.js'
 import { span } from '../../model/nodes/host-measures.js'
 import type { Service } from '../../model/spec/service.js'
@@ -15,12 +21,12 @@ const dayMs = 86_400_000
 /** For one slot, so that a large service is not listed for its size. The default task history holds five. */
 const crashesMin = 3
 
-export function ofCrashes({ view, nowMs }: ProblemContext, service: Service): Found | undefined {
+export function ofCrashes({ view, nowMs }: ProblemContext, service: Service): FoundProblem | undefined {
   const crashes = recentCrashes(view, service, nowMs)
   const [first, last] = [crashes[0], crashes.at(-1)]
   if (first === undefined || last === undefined || crashes.length < crashesMin) return undefined
   const { id, spec } = service
-  const count = `${spec.name}.${last.slot} crashed ${counted(crashes.length, 'time')} in ${span(nowMs - first.observedAtMs)}`
+  const count = `${spec.name}.${last.slot} crashed ${pluralize(crashes.length, 'time')} in ${span(nowMs - first.observedAtMs)}`
   return {
     id: `crashes/${id}`,
     kind: 'tasks',
@@ -37,10 +43,10 @@ export function ofCrashes({ view, nowMs }: ProblemContext, service: Service): Fo
   }
 }
 
-export const endOfCrashes: Ending = (context, id) =>
+export const endOfCrashes: ResolutionCheck = (context, id) =>
   serviceOutcome(context, id, (_, service) =>
     crashesBySlot(context.view, service, context.nowMs).some((crashes) => crashes.some((task) => !isCurrent(context.view, task)))
-      ? closed('the service was updated or restarted')
+      ? closedBecause('the service was updated or restarted')
       : recovered,
   )
 

@@ -1,7 +1,13 @@
 /** Finds the nodes that must be dialled and cannot be. Pure. */
 
-import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { closed, type Ending, nodeOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
+import {
+  closedBecause,
+  nodeOutcome,
+  type ResolutionCheck,
+  recovered,
+  unknownBecause,
+} from '../../control/manager/problem-outcome.js'
 import { nodeLevelOf } from '../../model/level.js'
 import { closedPortRemedy, dialLevel } from '../../model/nodes/dials.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -10,7 +16,7 @@ import { ifLagging } from './of-overload.js'
 /** A new failure is tried again within this time. */
 const graceMs = 10_000
 
-export function* findDials(context: ProblemContext): Generator<Found> {
+export function* findDials(context: ProblemContext): Generator<FoundProblem> {
   for (const node of context.view.nodes()) {
     const dial = mustBeDialled(node) && node.state === 'ready' && !context.isSilent(node) ? context.dialOf(node.id) : undefined
     if (dial?.fault === undefined) continue
@@ -32,11 +38,13 @@ export function* findDials(context: ProblemContext): Generator<Found> {
   }
 }
 
-export const endOfDial: Ending = (context, id) =>
+export const endOfDial: ResolutionCheck = (context, id) =>
   nodeOutcome(context, id, (node) => {
     const dial = context.dialOf(id)
     if (dial !== undefined && dial.fault === undefined) return recovered
-    return mustBeDialled(node) ? unknown('its address has not been tried again') : closed('the worker opens its tunnels itself')
+    return mustBeDialled(node)
+      ? unknownBecause('its address has not been tried again')
+      : closedBecause('the worker opens its tunnels itself')
   })
 
 function mustBeDialled(node: Node): boolean {

@@ -1,7 +1,7 @@
 /** Finds the access keys that are in use and about to expire. Pure. */
 
-import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { closed, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
+import { closedBecause, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { span } from '../../model/nodes/host-measures.js'
 import { holderOf, labelOfKey } from '../../model/tenants/access-key.js'
 
@@ -10,7 +10,7 @@ const weekMs = 7 * 86_400_000
 /** A key with a shorter lifetime is meant to expire soon, and would be listed for most of it. */
 const lifetimeMsMin = 2 * weekMs
 
-export function* findExpiringKeys({ view, wallMs }: ProblemContext): Generator<Found> {
+export function* findExpiringKeys({ view, wallMs }: ProblemContext): Generator<FoundProblem> {
   for (const key of view.accessKeys()) {
     const { id, name, role, createdAtMs, expiresAtMs = Infinity, usedAtMs = -Infinity } = key
     const leftMs = expiresAtMs - wallMs
@@ -33,5 +33,5 @@ export function* findExpiringKeys({ view, wallMs }: ProblemContext): Generator<F
 
 export function endOfExpiringKey({ view, wallMs }: ProblemContext, id: string): ProblemOutcome {
   const key = view.accessKey(id)
-  return key !== undefined && wallMs >= (key.expiresAtMs ?? Infinity) ? closed('the key has expired') : recovered
+  return key !== undefined && wallMs >= (key.expiresAtMs ?? Infinity) ? closedBecause('the key has expired') : recovered
 }

@@ -1,6 +1,6 @@
 /** Finds that no voter keeps the cluster's state on a disk. Pure. */
 
-import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { acceptsMemory, inMemoryLabel } from '../../model/nodes/in-memory.js'
 
@@ -8,7 +8,7 @@ import { acceptsMemory, inMemoryLabel } from '../../model/nodes/in-memory.js'
 const promotionMs = 10_000
 
 /** A cluster in memory is usual in development and in tests. A manager with a directory shows that this one is not meant to be. */
-export function findStateInMemory({ view, voterIds = [], isProduction }: ProblemContext): readonly Found[] {
+export function findStateInMemory({ view, voterIds = [], isProduction }: ProblemContext): readonly FoundProblem[] {
   const managers = [...view.nodes()].filter(({ role }) => role === 'manager')
   const voters = managers.filter(({ raftId = 0 }) => voterIds.includes(raftId))
   if (voters.length === 0 || voters.some((each) => !each.isEphemeral || acceptsMemory(each))) return []

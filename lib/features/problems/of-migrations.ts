@@ -1,6 +1,6 @@
 /** Finds a migration that runs for so long that it may hang. Nothing stops it, so an operator must decide. Pure. */
 
-import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { policyOf, startedTasksOf } from '../../control/orchestrator/index.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -9,7 +9,7 @@ import { dependentsOf, isMigration } from '../../protocol/store/resources/servic
 /** The default of `progressDeadlineMs`. A dependent service with a longer one expects a longer migration. */
 const usualMs = 60_000
 
-export function ofMigration({ view, nowMs }: ProblemContext, service: Service): Found | undefined {
+export function ofMigration({ view, nowMs }: ProblemContext, service: Service): FoundProblem | undefined {
   if (view.runningOfService(service.id).size === 0 || !isMigration(view, service)) return undefined
   const sinceMs = Math.min(...startedTasksOf(view, service).map(({ observedAtMs }) => observedAtMs))
   const deadlines = dependentsOf(view, service).flatMap((other) => {

@@ -1,14 +1,14 @@
 /** Finds the problems of the quorum, of nodes and of their hosts. Pure. */
 
-import { type Found, joined, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
+import { type FoundProblem, joinNonEmpty, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
 import {
-  closed,
+  closedBecause,
   headOf,
   isRetired,
   nodeOutcome,
   type ProblemOutcome,
   recovered,
-  unknown,
+  unknownBecause,
 } from '../../control/manager/problem-outcome.js'
 import { findLevel, softwareOf } from '../../model/level.js'
 import { closedPortRemedy, portsOf } from '../../model/nodes/dials.js'
@@ -26,8 +26,8 @@ const newLeaderMs = 3_000
 const firstReportMs = 10_000
 
 /** By node id, the nodes that do not respond or cannot run all tasks. */
-export function findNodes(context: ProblemContext): ReadonlyMap<string, Found> {
-  const found = new Map<string, Found>()
+export function findNodes(context: ProblemContext): ReadonlyMap<string, FoundProblem> {
+  const found = new Map<string, FoundProblem>()
   for (const node of context.view.nodes()) {
     const problem = ofNode(context, node)
     if (problem !== undefined) found.set(node.id, problem)
@@ -35,7 +35,7 @@ export function findNodes(context: ProblemContext): ReadonlyMap<string, Found> {
   return found
 }
 
-function ofNode(context: ProblemContext, node: Node): Found | undefined {
+function ofNode(context: ProblemContext, node: Node): FoundProblem | undefined {
   const { id, name, state, stateAtMs } = node
   const isManager = node.role === 'manager'
   const common = { id: nodeProblemId(id), kind: 'node', severity: 'warning', node: id } as const
@@ -75,7 +75,7 @@ function ofNode(context: ProblemContext, node: Node): Found | undefined {
     ...common,
     ...(isLast && { severity: 'critical' }),
     title: `${subject} ${state === 'down' ? 'is down' : 'is unresponsive'}`,
-    detail: joined(
+    detail: joinNonEmpty(
       isShutDown
         ? 'its host was rebooted or powered off'
         : diskError
@@ -107,7 +107,7 @@ function ofStall({ view, load, quorum, voterIds = [], isSilent }: ProblemContext
     severity: isCritical ? 'critical' : 'warning',
     outage: votes(node) && margin < 0,
     title: `The disk of ${node.name} takes no writes`,
-    detail: joined(
+    detail: joinNonEmpty(
       `a write has waited for ${span(load(node.id)?.writeAgeMs ?? 0)}; no task can start there, and running ones may hang`,
       isCritical && (margin < 0 ? 'nothing in the cluster can be changed' : 'the loss of one more manager stops all changes'),
     ),
@@ -116,7 +116,7 @@ function ofStall({ view, load, quorum, voterIds = [], isSilent }: ProblemContext
   } as const
 }
 
-export function findQuorum(context: ProblemContext): readonly Found[] {
+export function findQuorum(context: ProblemContext): readonly FoundProblem[] {
   const { view, self, leaderlessSinceMs: sinceMs, quorum } = context
   if (sinceMs === undefined) return []
   const silent = [...view.nodes()].filter((node) => node.role === 'manager' && context.isSilent(node)).map(({ name }) => name)
@@ -162,7 +162,7 @@ const measureTitles = {
 } as const
 
 /** What `doctor` finds: the metrics that nodes report, and the last check of each host. */
-export function* findHosts(context: ProblemContext, nodeProblems: ReadonlyMap<string, Found>): Generator<Found> {
+export function* findHosts(context: ProblemContext, nodeProblems: ReadonlyMap<string, FoundProblem>): Generator<FoundProblem> {
   for (const node of context.view.nodes()) {
     if (node.state === 'down' || context.isSilent(node)) continue
     const { id, name } = node
@@ -205,11 +205,11 @@ export function* findHosts(context: ProblemContext, nodeProblems: ReadonlyMap<st
     yield {
       ...about('check'),
       title: `The host of ${name} fails the check of ${[...new Set(last.findings.map(({ check }) => check))].join(' and ')}`,
-      detail: joined(
+      detail: joinNonEmpty(
         ...last.findings.map(({ text }) => text),
         `checked ${span(Math.max(1_000, context.nowMs - last.checkedAtMs))} ago`,
       ),
-      remedy: joined(...last.findings.map(({ remedy }) => remedy)),
+      remedy: joinNonEmpty(...last.findings.map(({ remedy }) => remedy)),
       sinceMs: last.sinceMs,
       checkedAt: new Date(last.checkedAtMs),
       causes: [nodeProblemId(id)],
@@ -223,17 +223,17 @@ export function endOfHost(context: ProblemContext, subject: string): ProblemOutc
   return nodeOutcome(context, id, ({ name, role }) => {
     // Only a check without findings deletes the record.
     if (check === 'check') return recovered
-    if (check === 'log' && role !== 'manager') return closed(`${name} is no longer a manager`)
+    if (check === 'log' && role !== 'manager') return closedBecause(`${name} is no longer a manager`)
     if (check === 'clocks' && id === context.self)
-      return closed(`${name} leads now, so the other clocks are compared with its own`)
+      return closedBecause(`${name} leads now, so the other clocks are compared with its own`)
     const [load, measure] = [context.load(id), (hostMeasures as Record<string, HostMeasure>)[check]]
-    if ((check === 'log' || check === 'datagrams') && isLagging(load)) return unknown(`${name} is overloaded`, `lag/${id}`)
+    if ((check === 'log' || check === 'datagrams') && isLagging(load)) return unknownBecause(`${name} is overloaded`, `lag/${id}`)
     if (check === 'files' && load && !load.isReplaced) return recovered
-    if (check === 'datagrams' && load && load.datagrams === undefined) return closed(`${name} no longer uses UDP`)
+    if (check === 'datagrams' && load && load.datagrams === undefined) return closedBecause(`${name} no longer uses UDP`)
     // A router lets datagrams in for a while after the node has sent some, so the metric comes and goes.
-    if (check === 'datagrams' && context.dialOf(id)?.fault !== undefined) return unknown(`${name} still cannot be reached`)
+    if (check === 'datagrams' && context.dialOf(id)?.fault !== undefined) return unknownBecause(`${name} still cannot be reached`)
     const isGood = check === 'datagrams' ? load?.datagrams : load && measure?.value(load, context.wallMs) !== undefined
-    return isGood ? recovered : unknown(`${name} has not reported a healthy value`)
+    return isGood ? recovered : unknownBecause(`${name} has not reported a healthy value`)
   })
 }
 
@@ -260,10 +260,12 @@ export function endOfReleases(context: ProblemContext): ProblemOutcome {
   const own = context.view.node(context.self)
   const version = own && softwareOf(own)?.version
   const other = [...context.view.nodes()].find((node) => (softwareOf(node)?.version ?? version) !== version && !isRetired(node))
-  return other === undefined ? recovered : unknown(`${other.name} is down, and ran another release`, nodeProblemId(other.id))
+  return other === undefined
+    ? recovered
+    : unknownBecause(`${other.name} is down, and ran another release`, nodeProblemId(other.id))
 }
 
-export function findReleases({ view }: ProblemContext): readonly Found[] {
+export function findReleases({ view }: ProblemContext): readonly FoundProblem[] {
   const byVersion = new Map<string, string[]>()
   for (const node of view.nodes()) {
     const version = node.state === 'down' ? undefined : softwareOf(node)?.version
@@ -271,7 +273,7 @@ export function findReleases({ view }: ProblemContext): readonly Found[] {
   }
   const common = { id: 'releases', kind: 'releases', severity: 'warning' } as const
   if (byVersion.size > 1) {
-    const detail = joined(...[...byVersion].map(([version, names]) => `${version} on ${listOf(names.sort())}`).sort())
+    const detail = joinNonEmpty(...[...byVersion].map(([version, names]) => `${version} on ${listOf(names.sort())}`).sort())
     return [
       { ...common, title: 'The nodes run different releases', detail, remedy: 'upgrade the older ones too, managers first' },
     ]

@@ -1,7 +1,13 @@
 /** Finds overloaded nodes and frequent elections. Their kind is `host`, which clients of earlier releases know. Pure. */
 
-import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
-import { closed, type Ending, nodeOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
+import {
+  closedBecause,
+  nodeOutcome,
+  type ResolutionCheck,
+  recovered,
+  unknownBecause,
+} from '../../control/manager/problem-outcome.js'
 import { limits, span } from '../../model/nodes/host-measures.js'
 import { describeLag, isLagging, lagLimitMs, lagRemedy, overloadRemedy } from '../../model/nodes/overload.js'
 import { recentFailovers } from './failovers.js'
@@ -11,7 +17,7 @@ const graceMs = { warning: 120_000, critical: 30_000 } as const
 /** In an hour. Each of five managers may lose power once. */
 const failoversMax = 5
 
-export function* findLag({ view, load: loadOf, isSilent }: ProblemContext): Generator<Found> {
+export function* findLag({ view, load: loadOf, isSilent }: ProblemContext): Generator<FoundProblem> {
   for (const node of view.nodes()) {
     const load = loadOf(node.id)
     if (!isLagging(load) || node.state === 'down' || isSilent(node)) continue
@@ -22,7 +28,7 @@ export function* findLag({ view, load: loadOf, isSilent }: ProblemContext): Gene
       severity,
       node: node.id,
       title: `Node ${node.name} is overloaded`,
-      detail: joined(describeLag({ name: node.name, load }), severity === 'critical' && 'elections may fail'),
+      detail: joinNonEmpty(describeLag({ name: node.name, load }), severity === 'critical' && 'elections may fail'),
       remedy: lagRemedy(load),
       graceMs: graceMs[severity],
       isLive: true,
@@ -31,21 +37,24 @@ export function* findLag({ view, load: loadOf, isSilent }: ProblemContext): Gene
 }
 
 /** Recovery needs half the limit, so that a lag near the limit does not flap. */
-export const endOfLag: Ending = (context, id) =>
+export const endOfLag: ResolutionCheck = (context, id) =>
   nodeOutcome(context, id, ({ name }) => {
     const load = context.load(id)
-    if (load === undefined) return unknown(`${name} has not reported its load`)
-    if (load.sustainedLagMs === undefined) return closed(`the release of ${name} does not report its lag`)
-    return load.sustainedLagMs < lagLimitMs / 2 ? recovered : unknown('the lag is still close to its limit')
+    if (load === undefined) return unknownBecause(`${name} has not reported its load`)
+    if (load.sustainedLagMs === undefined) return closedBecause(`the release of ${name} does not report its lag`)
+    return load.sustainedLagMs < lagLimitMs / 2 ? recovered : unknownBecause('the lag is still close to its limit')
   })
 
 /** Overrides the advice and the causes of a problem that the lag of one of these nodes may explain. */
-export function ifLagging({ view, load }: ProblemContext, ids: readonly string[]): Pick<Found, 'remedy' | 'causes'> | undefined {
+export function ifLagging(
+  { view, load }: ProblemContext,
+  ids: readonly string[],
+): Pick<FoundProblem, 'remedy' | 'causes'> | undefined {
   const remedy = overloadRemedy(ids.map((id) => ({ name: view.node(id)?.name ?? id, load: load(id) })))
   return remedy === undefined ? undefined : { remedy, causes: ids.map((id) => `lag/${id}`) }
 }
 
-export function* findElections(context: ProblemContext): Generator<Found> {
+export function* findElections(context: ProblemContext): Generator<FoundProblem> {
   const { view, nowMs } = context
   const failovers = recentFailovers(view, nowMs)
   const [first, last] = [failovers[0], failovers.at(-1)]

@@ -1,16 +1,16 @@
 /** Finds the ports that nodes cannot open, and the services that visitors cannot connect to. Pure. */
 
 import { presentService } from '../../control/manager/api/present/present.js'
-import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
+import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
 import {
-  closed,
+  closedBecause,
   headOf,
   isSwitchedOff,
   nodeOutcome,
   type ProblemOutcome,
   recovered,
   serviceOutcome,
-  unknown,
+  unknownBecause,
 } from '../../control/manager/problem-outcome.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { type ClosedPort, closedPortsMax, everyPort, publishedName } from '../../model/traffic/closed-port.js'
@@ -43,7 +43,7 @@ function entryFor(name: string, ports: readonly ClosedPort[] | undefined): Close
   return ports?.find((port) => port.name === name || port.name === everyPort)
 }
 
-export function* findPorts(context: ProblemContext): Generator<Found> {
+export function* findPorts(context: ProblemContext): Generator<FoundProblem> {
   for (const { node, nodeName, ports = [] } of reports(context))
     for (const { name, why } of ports.filter(({ isIntended }) => !isIntended))
       yield {
@@ -52,7 +52,7 @@ export function* findPorts(context: ProblemContext): Generator<Found> {
         severity: 'warning',
         title: `Node ${nodeName} cannot open its ${name === everyPort ? 'ports' : `${name} port`}`,
         detail: why,
-        remedy: joined(
+        remedy: joinNonEmpty(
           `fix the cause on ${nodeName}, which keeps trying`,
           name.startsWith('http') && `its --${name}-port chooses another port, and 0 opens none`,
         ),
@@ -67,14 +67,14 @@ export function endOfPorts(context: ProblemContext, subject: string): ProblemOut
   return nodeOutcome(context, id, (node) => {
     const ports = load(id)?.closedPorts
     const entry = entryFor(name, ports)
-    if (entry?.isIntended) return closed(entry.why)
+    if (entry?.isIntended) return closedBecause(entry.why)
     if (ports === undefined || entry !== undefined || ports.length >= closedPortsMax)
-      return unknown(`${node.name} has not reported that port`)
+      return unknownBecause(`${node.name} has not reported that port`)
     const used = [...view.services()].flatMap((service) => entrancesOf(presentService(view, service)))
     // The port for http also redirects to https.
     return name === everyPort || used.some((each) => each.startsWith(name))
       ? recovered
-      : closed('no service uses that port any more')
+      : closedBecause('no service uses that port any more')
   })
 }
 
@@ -88,7 +88,7 @@ export function closedEverywhere(context: ProblemContext): ClosedEverywhere {
   return (name) => (known.has(name) ? known : known.set(name, find(name))).get(name)
 }
 
-export function ofReach(presented: PublicService, closedPorts: ClosedEverywhere): Found | undefined {
+export function ofReach(presented: PublicService, closedPorts: ClosedEverywhere): FoundProblem | undefined {
   const port = entrancesOf(presented).map(closedPorts).find(Boolean)
   if (port === undefined || isSwitchedOff(presented)) return undefined
   return {
@@ -105,7 +105,7 @@ export function ofReach(presented: PublicService, closedPorts: ClosedEverywhere)
   }
 }
 
-export function ofListener({ listeningOf }: ProblemContext, presented: PublicService): Found | undefined {
+export function ofListener({ listeningOf }: ProblemContext, presented: PublicService): FoundProblem | undefined {
   const [{ id, name, running }, result] = [presented, listeningOf(presented.id)]
   if (result.state !== 'refused' || result.atMs - result.sinceMs < graceMs || running === 0) return undefined
   return {
@@ -125,16 +125,16 @@ export function endOfListener(context: ProblemContext, id: string, sinceMs: numb
   return serviceOutcome(context, id, (_, service) => {
     const { state, atMs } = context.listeningOf(id)
     if (state === 'accepted' && context.wallMs - atMs <= context.nowMs - sinceMs) return recovered
-    if (!isWatched(context.view, service)) return closed('its ports are no longer checked')
-    return unknown('no task has accepted a connection since', `tasks/${id}`)
+    if (!isWatched(context.view, service)) return closedBecause('its ports are no longer checked')
+    return unknownBecause('no task has accepted a connection since', `tasks/${id}`)
   })
 }
 
 export function endOfReach(context: ProblemContext, id: string): ProblemOutcome {
   return serviceOutcome(context, id, (presented) => {
     const [names, all] = [entrancesOf(presented), reports(context)]
-    if (names.length === 0) return closed('the service no longer has a route or a published port')
+    if (names.length === 0) return closedBecause('the service no longer has a route or a published port')
     const isOpen = (name: string): boolean => all.some(({ ports }) => ports !== undefined && !entryFor(name, ports))
-    return names.every(isOpen) ? recovered : unknown('no node has reported its port as open')
+    return names.every(isOpen) ? recovered : unknownBecause('no node has reported its port as open')
   })
 }

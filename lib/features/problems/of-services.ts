@@ -1,8 +1,20 @@
 /** Finds the problems of services: of their rollouts, jobs, tasks and traffic. Pure. */
 
 import { presentService } from '../../control/manager/api/present/present.js'
-import { crashOf, type Found, joined, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
-import { closed, type ProblemOutcome, recovered, serviceOutcome, unknown } from '../../control/manager/problem-outcome.js'
+import {
+  crashOf,
+  type FoundProblem,
+  joinNonEmpty,
+  type ProblemContext,
+  tasksProblemId,
+} from '../../control/manager/problem-context.js'
+import {
+  closedBecause,
+  type ProblemOutcome,
+  recovered,
+  serviceOutcome,
+  unknownBecause,
+} from '../../control/manager/problem-outcome.js'
 import { startGateOf } from '../../control/orchestrator/start-conditions.js'
 import { isOneOff } from '../../model/spec/one-off.js'
 import { resolveDependency } from '../../model/spec/order.js'
@@ -25,7 +37,7 @@ const startGateMs = 5_000
 const replacedRunsMax = 3
 
 /** @param nodes The problems of nodes, by node id. */
-export function* findServices(context: ProblemContext, nodes: ReadonlyMap<string, Found>): Generator<Found> {
+export function* findServices(context: ProblemContext, nodes: ReadonlyMap<string, FoundProblem>): Generator<FoundProblem> {
   const [slotsMax, closedPorts] = [slotsForEach(context), closedEverywhere(context)]
   for (const service of context.view.services()) {
     // The caller of a one-off job gets its outcome, and a pre-deploy job shows in the start gate of its service.
@@ -67,7 +79,7 @@ function ofRollout(
   { view, nowMs }: ProblemContext,
   service: Service,
   { name, rollout: presentedRollout, gate, why = '', running }: PublicService,
-): Found | undefined {
+): FoundProblem | undefined {
   const [common, subject, { rollout }] = [about(service, 'rollout'), qualifiedName(service, name), service]
   const logsHint = (task: string | undefined): string =>
     task === undefined ? `see skein service ps ${name}` : `read the output with skein task logs ${task}`
@@ -113,20 +125,20 @@ function ofRollout(
 
 export function endOfRollout(context: ProblemContext, id: string): ProblemOutcome {
   return serviceOutcome(context, id, ({ gate, rollout, portCheck, running, job, asleep }, service) => {
-    if (gate !== undefined) return unknown('the new version waits to start')
-    if (service.rollout?.rollback !== undefined) return closed('the update was rolled back to the earlier version')
-    if (rollout?.phase === 'paused') return closed('the rollout was paused on request')
-    if (rollout?.canary?.state === 'waiting') return closed('a canary waits for its promotion')
-    if (asleep) return closed('the service has gone to sleep')
-    if (rollout !== undefined && rollout.phase !== 'completed') return unknown('a rollout is in progress')
+    if (gate !== undefined) return unknownBecause('the new version waits to start')
+    if (service.rollout?.rollback !== undefined) return closedBecause('the update was rolled back to the earlier version')
+    if (rollout?.phase === 'paused') return closedBecause('the rollout was paused on request')
+    if (rollout?.canary?.state === 'waiting') return closedBecause('a canary waits for its promotion')
+    if (asleep) return closedBecause('the service has gone to sleep')
+    if (rollout !== undefined && rollout.phase !== 'completed') return unknownBecause('a rollout is in progress')
     if (job !== undefined) return recovered
     const tasks = running > 0 ? recovered : endOfTasks(context, id)
-    return portCheck !== undefined || tasks.is === 'unknown' ? unknown('no task serves yet', tasksProblemId(id)) : tasks
+    return portCheck !== undefined || tasks.is === 'unknown' ? unknownBecause('no task serves yet', tasksProblemId(id)) : tasks
   })
 }
 
 /** A first version has no rollout that would fail. */
-function ofPort(service: Service, { name, portCheck, why = '' }: PublicService): Found | undefined {
+function ofPort(service: Service, { name, portCheck, why = '' }: PublicService): FoundProblem | undefined {
   if (portCheck?.state !== 'failed') return undefined
   return {
     ...about(service, 'rollout'),
@@ -139,7 +151,7 @@ function ofPort(service: Service, { name, portCheck, why = '' }: PublicService):
 }
 
 /** A failure stays until a later run succeeds. */
-function ofJob({ view }: ProblemContext, service: Service, { name, job, gate, why }: PublicService): Found | undefined {
+function ofJob({ view }: ProblemContext, service: Service, { name, job, gate, why }: PublicService): FoundProblem | undefined {
   if (job === undefined || gate?.state === 'failed') return undefined
   const [common, subject, { runs = [], skipped }] = [about(service, 'job'), qualifiedName(service, name), service]
   const failures = runs
@@ -165,7 +177,7 @@ function ofJob({ view }: ProblemContext, service: Service, { name, job, gate, wh
   return {
     ...common,
     title: `Job ${subject} has failed${failures.length > 1 ? ` ${failures.length} times in a row` : ''}`,
-    detail: joined(
+    detail: joinNonEmpty(
       (job.state === 'failed' && why) || failures.at(-1)?.why,
       job.lastSuccessAt && `it last succeeded at ${job.lastSuccessAt.toISOString()}`,
     ),
@@ -178,12 +190,14 @@ function ofJob({ view }: ProblemContext, service: Service, { name, job, gate, wh
 export function endOfJob(context: ProblemContext, id: string, sinceMs: number): ProblemOutcome {
   return serviceOutcome(context, id, ({ job }, { succeededAtMs = 0 }) => {
     if (job?.state === 'succeeded' || succeededAtMs > sinceMs) return recovered
-    return job === undefined ? closed('the service is no longer a job') : unknown('no run has succeeded since', `rollout/${id}`)
+    return job === undefined
+      ? closedBecause('the service is no longer a job')
+      : unknownBecause('no run has succeeded since', `rollout/${id}`)
   })
 }
 
 /** A global service that suits no node asks for no task. */
-function ofNoNode(service: Service, { name, desired, gate, job, why }: PublicService): Found | undefined {
+function ofNoNode(service: Service, { name, desired, gate, job, why }: PublicService): FoundProblem | undefined {
   if (desired > 0 || why === undefined || gate !== undefined || job !== undefined || service.spec.autoscale) return undefined
   const title = `${qualifiedName(service, name)} runs on no node`
   return {

@@ -1,7 +1,7 @@
 /** Finds the services whose replicas have all ended up on one node, although another could take some. Pure. */
 
-import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { closed, type ProblemOutcome, recovered, serviceOutcome } from '../../control/manager/problem-outcome.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
+import { closedBecause, type ProblemOutcome, recovered, serviceOutcome } from '../../control/manager/problem-outcome.js'
 import { rebalanceBlocker } from '../../control/orchestrator/rebalance/blockers.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { Mover } from '../../scheduler/index.js'
@@ -9,7 +9,7 @@ import { Mover } from '../../scheduler/index.js'
 /** A node that has just returned may fail again, and a rolling restart of the hosts moves the tasks once more. */
 const graceMs = 30_000
 
-export function* findLostSpread({ view, nowMs }: ProblemContext): Generator<Found> {
+export function* findLostSpread({ view, nowMs }: ProblemContext): Generator<FoundProblem> {
   if (view.nodeCount() < 2) return
   const mover = new Mover(view, nowMs)
   for (const service of view.services()) {
@@ -37,6 +37,6 @@ export function* findLostSpread({ view, nowMs }: ProblemContext): Generator<Foun
 
 export function endOfLostSpread(context: ProblemContext, id: string): ProblemOutcome {
   return serviceOutcome(context, id, () =>
-    context.view.runningOfService(id).size > 1 ? recovered : closed('its replicas cannot be spread now'),
+    context.view.runningOfService(id).size > 1 ? recovered : closedBecause('its replicas cannot be spread now'),
   )
 }

@@ -1,6 +1,6 @@
 /** Finds the services that a deploy has stopped for a successor, and that no deploy is going to start or remove. Pure. */
 
-import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { type ProblemOutcome, recovered, serviceOutcome } from '../../control/manager/problem-outcome.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -10,7 +10,7 @@ import { unfinishedRelease } from '../../protocol/store/resources/release/querie
 /** A client of an earlier release runs its takeover itself, and the leader does not see that it is still at work. */
 const graceMs = 60_000
 
-export function* findTakeovers({ view }: ProblemContext): Generator<Found> {
+export function* findTakeovers({ view }: ProblemContext): Generator<FoundProblem> {
   for (const service of view.services()) {
     const { id, spec, namespace, updatedAtMs } = service
     const stack = spec.labels?.[stackLabel]

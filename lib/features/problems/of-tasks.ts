@@ -1,15 +1,21 @@
 /** Finds the one problem of a service whose tasks do not all work. Pure. */
 
 import {
-  counted,
   crashOf,
-  type Found,
-  joined,
+  type FoundProblem,
+  joinNonEmpty,
   nodeProblemId,
   type ProblemContext,
+  pluralize,
   tasksProblemId,
 } from '../../control/manager/problem-context.js'
-import { closed, type ProblemOutcome, recovered, serviceOutcome, unknown } from '../../control/manager/problem-outcome.js'
+import {
+  closedBecause,
+  type ProblemOutcome,
+  recovered,
+  serviceOutcome,
+  unknownBecause,
+} from '../../control/manager/problem-outcome.js'
 import { lacksDocker, noDockerAdvice } from '../../model/nodes/no-docker.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Service } from '../../model/spec/service.js'
@@ -36,9 +42,9 @@ export function ofTasks(
   context: ProblemContext,
   service: Service,
   presented: PublicService,
-  nodes: ReadonlyMap<string, Found>,
+  nodes: ReadonlyMap<string, FoundProblem>,
   slotsMax: number,
-): Found | undefined {
+): FoundProblem | undefined {
   const { view, nowMs } = context
   const { desired, name } = presented
   const { slotProblems, finished } = slotProblemsOf(context, service, slotsMax, (node) => nodes.has(node))
@@ -68,7 +74,7 @@ export function ofTasks(
     ? `Job ${subject} makes no progress`
     : worst?.kind === 'looping' || (worst?.kind === 'failing' && !isShort)
       ? `${subject} keeps crashing`
-      : `${subject} ${isAway && context.leaderlessSinceMs !== undefined ? 'is known to run' : 'runs'} ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${presented.ready === undefined ? 'healthy' : 'ready'}`}`
+      : `${subject} ${isAway && context.leaderlessSinceMs !== undefined ? 'is known to run' : 'runs'} ${running} of ${pluralize(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${presented.ready === undefined ? 'healthy' : 'ready'}`}`
   const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(context, name, worst)
   const holds = worst === undefined ? [] : holdProblemIds(context, worst.task)
   const isLoopOfAll = slotProblems.filter(({ kind }) => kind === 'looping').length >= running
@@ -78,7 +84,7 @@ export function ofTasks(
     kind: isJob ? 'job' : worst?.kind === 'data' ? 'volume' : 'tasks',
     severity: failsClients || (worst?.kind === 'looping' && isLoopOfAll && !isJob) ? 'critical' : 'warning',
     title,
-    detail: joined(reason, ...causes.slice(0, 3).map((node) => nodes.get(node)?.title)),
+    detail: joinNonEmpty(reason, ...causes.slice(0, 3).map((node) => nodes.get(node)?.title)),
     remedy: ways || (isOfNodes ? remedyOfNodes(context, service) : remedy),
     scope: namespaceOf(service),
     service: service.id,
@@ -101,7 +107,11 @@ function remedyOfNodes({ view, nowMs }: ProblemContext, { id, specVersion }: Ser
 }
 
 /** The last rule, which needs no cause: a service with a route or a port has no task that serves. */
-function ofOutage({ view }: ProblemContext, service: Service, { id, name, job, gate, why }: PublicService): Found | undefined {
+function ofOutage(
+  { view }: ProblemContext,
+  service: Service,
+  { id, name, job, gate, why }: PublicService,
+): FoundProblem | undefined {
   // A start gate has an entry of its own.
   if (job !== undefined || gate !== undefined || !isServer(service.spec)) return undefined
   const last = [...view.tasksOfSlot(id, 1)].at(-1)
@@ -121,16 +131,16 @@ function ofOutage({ view }: ProblemContext, service: Service, { id, name, job, g
 
 export function endOfTasks(context: ProblemContext, id: string): ProblemOutcome {
   return serviceOutcome(context, id, ({ asleep, job, desired, running, ready = running }, service) => {
-    if (asleep) return closed('the service has gone to sleep')
+    if (asleep) return closedBecause('the service has gone to sleep')
     if (job?.state === 'succeeded') return recovered
-    if (job !== undefined && job.state !== 'running') return closed('the run has ended without success')
+    if (job !== undefined && job.state !== 'running') return closedBecause('the run has ended without success')
     const { slotProblems, finished } = slotProblemsOf(context, service, slotsRead.most, () => false)
     // The finder leaves the tasks of a troubled node to that node's entry.
     const hidden = slotProblems.find(({ kind }) => kind === 'unhealthy' || kind === 'looping')
-    if (hidden !== undefined) return unknown('its node has a problem', nodeProblemId(hidden.task.node ?? ''))
+    if (hidden !== undefined) return unknownBecause('its node has a problem', nodeProblemId(hidden.task.node ?? ''))
     if (ready >= (job === undefined ? desired : 1)) return recovered
-    if (job === undefined && ready + finished >= desired) return closed('its tasks have exited with 0')
-    return unknown('not all of its new tasks are running yet', `rollout/${id}`)
+    if (job === undefined && ready + finished >= desired) return closedBecause('its tasks have exited with 0')
+    return unknownBecause('not all of its new tasks are running yet', `rollout/${id}`)
   })
 }
 
@@ -141,7 +151,7 @@ function isFirstStart({ provenVersion, rollout }: Service, worst: SlotProblem | 
 }
 
 /** The tasks that are on record as running on nodes that do not respond. `mayServe` counts those that are not known to be gone. */
-function awayTasks({ view, isSilent }: ProblemContext, { id }: Service, nodeProblems: ReadonlyMap<string, Found>) {
+function awayTasks({ view, isSilent }: ProblemContext, { id }: Service, nodeProblems: ReadonlyMap<string, FoundProblem>) {
   const away = { count: 0, mayServe: 0, nodes: [] as string[] }
   if (nodeProblems.size === 0) return away
   for (const [at, count] of view.runningOfService(id)) {

@@ -1,13 +1,13 @@
 /** Finds the services that respond with errors. Pure. */
 
-import { type Found, nodeProblemId, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
+import { type FoundProblem, nodeProblemId, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
 import {
-  closed,
+  closedBecause,
   isSwitchedOff,
   type ProblemOutcome,
   recovered,
   serviceOutcome,
-  unknown,
+  unknownBecause,
   unknownMsMax,
 } from '../../control/manager/problem-outcome.js'
 import { listOf, span } from '../../model/nodes/host-measures.js'
@@ -28,8 +28,8 @@ export function ofErrors(
   context: ProblemContext,
   service: Service,
   presented: PublicService,
-  nodeProblems: ReadonlyMap<string, Found>,
-): Found | undefined {
+  nodeProblems: ReadonlyMap<string, FoundProblem>,
+): FoundProblem | undefined {
   const [{ view }, { id, spec }] = [context, service]
   const sample = recentErrors(context, id) ?? lastErrors(context, presented)
   if (sample === undefined) return undefined
@@ -86,11 +86,11 @@ export function endOfErrors(context: ProblemContext, id: string): ProblemOutcome
     // A busy site may never have a moment without any error.
     if (last && isLow && (Math.round(last.servedSince) >= servedMin || (last.isMixed && errors >= 1))) return recovered
     if (entrancesOf(presented).length === 0 && !presented.ports?.length)
-      return closed('the service no longer has a route or a port')
-    if (last === undefined || last.failed === 0) return unknown('this manager has seen too few of its requests')
+      return closedBecause('the service no longer has a route or a port')
+    if (last === undefined || last.failed === 0) return unknownBecause('this manager has seen too few of its requests')
     const [agoMs, hasSuccess] = [context.wallMs - last.atMs, last.isMixed || last.servedSince > 0]
     if (agoMs < (hasSuccess || entrancesOf(presented).length === 0 ? silentMs : unknownMsMax))
-      return unknown('too few requests have succeeded since')
-    return closed(`too few requests have succeeded to tell, and none has come for ${span(agoMs)}`)
+      return unknownBecause('too few requests have succeeded since')
+    return closedBecause(`too few requests have succeeded to tell, and none has come for ${span(agoMs)}`)
   })
 }

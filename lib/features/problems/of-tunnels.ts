@@ -1,14 +1,21 @@
 /** Finds the pairs of nodes that cannot reach each other on a routed network. Pure. */
 
-import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { closed, type Ending, headOf, nodeOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
+import {
+  closedBecause,
+  headOf,
+  nodeOutcome,
+  type ResolutionCheck,
+  recovered,
+  unknownBecause,
+} from '../../control/manager/problem-outcome.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { isInUse } from '../../model/routed/allocate.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
 import { type BrokenTunnel, brokenTunnelsOf } from '../../protocol/store/resources/routed/tunnels.js'
 
 /** All networks of a pair share one tunnel, and so one problem. The kind is `host`, which clients of earlier releases know. */
-export function findBrokenTunnels({ view }: ProblemContext): readonly Found[] {
+export function findBrokenTunnels({ view }: ProblemContext): readonly FoundProblem[] {
   const byPair = new Map<string, BrokenTunnel & { readonly networks: readonly string[] }>()
   for (const network of view.routedNetworks()) {
     for (const tunnel of brokenTunnelsOf(view, network.id)) {
@@ -28,16 +35,16 @@ export function findBrokenTunnels({ view }: ProblemContext): readonly Found[] {
   }))
 }
 
-export const endOfTunnel: Ending = (context, pair) => {
+export const endOfTunnel: ResolutionCheck = (context, pair) => {
   const { view } = context
   const [one, other] = headOf(pair)
   const hears = (node: string, sender: string): boolean => view.routedNode(node)?.report.unreachable.includes(sender) === false
   const runsOn = (network: string, node: string): boolean => view.routedAddresses(network, node).some(isInUse)
   const isShared = view.routedNetworks().some(({ id }) => runsOn(id, one) && runsOn(id, other))
-  if (!isShared) return closed('the nodes no longer run tasks on the same routed network')
+  if (!isShared) return closedBecause('the nodes no longer run tasks on the same routed network')
   return nodeOutcome(context, one, () =>
     nodeOutcome(context, other, () =>
-      hears(one, other) && hears(other, one) ? recovered : unknown('the nodes have not reported since'),
+      hears(one, other) && hears(other, one) ? recovered : unknownBecause('the nodes have not reported since'),
     ),
   )
 }

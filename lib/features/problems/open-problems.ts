@@ -1,32 +1,32 @@
 /** Remembers the listed problems between checks, and lets one go only with an answer. Pure. */
 
-import type { Found, ProblemContext, ProblemId, Topic } from '../../control/manager/problem-context.js'
+import type { FoundProblem, ProblemContext, ProblemId, ProblemTopic } from '../../control/manager/problem-context.js'
 import {
-  closed,
-  type End,
-  type Ending,
+  closedBecause,
   headOf,
   type ProblemOutcome,
-  unknown,
+  type ProblemResolution,
+  type ResolutionCheck,
+  unknownBecause,
   unknownMsMax,
 } from '../../control/manager/problem-outcome.js'
 import type { Notice } from '../../model/problem.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
-import { type Dated, dated } from './list.js'
+import { type DatedProblem, dateProblems } from './list.js'
 
 interface Open {
-  readonly problem: Dated
+  readonly problem: DatedProblem
   readonly foundAtMs: number
 }
 
 export class OpenProblems {
   readonly #open = new Map<string, Open>()
-  readonly #ends = new Map<string, End>()
-  readonly #endings: Record<Topic, Ending>
+  readonly #ends = new Map<string, ProblemResolution>()
+  readonly #endings: Record<ProblemTopic, ResolutionCheck>
   #sinceMs = new Map<string, number>()
 
-  constructor(endings: Record<Topic, Ending>) {
+  constructor(endings: Record<ProblemTopic, ResolutionCheck>) {
     this.#endings = endings
   }
 
@@ -36,19 +36,19 @@ export class OpenProblems {
   }
 
   /** How a problem has ended. It is kept only while the webhook is owed that end. */
-  endOf(id: string): End | undefined {
+  endOf(id: string): ProblemResolution | undefined {
     return this.#ends.get(id)
   }
 
   /** Returns the problems that are found now, and the earlier ones whose state is unknown. */
-  update(context: ProblemContext, found: readonly Found[]): readonly Dated[] {
+  update(context: ProblemContext, found: readonly FoundProblem[]): readonly DatedProblem[] {
     const notices = new Map(Array.from(context.view.notices(), (notice) => [notice.id, notice]))
     for (const [id, notice] of notices) if (!this.#open.has(id) && !this.#ends.has(id)) this.#inherit(context, notice)
     const cited = new Set(found.flatMap(({ causes = [] }) => causes))
     const relevant = found
       .filter(({ id, isOnlyCause }) => !isOnlyCause || cited.has(id))
       .map((each) => (this.#open.has(each.id) ? { ...each, graceMs: 0 } : each))
-    const { problems, sinceMs } = dated(relevant, this.#sinceMs, context.nowMs)
+    const { problems, sinceMs } = dateProblems(relevant, this.#sinceMs, context.nowMs)
     this.#sinceMs = sinceMs
     for (const problem of problems) this.#open.set(problem.id, { problem, foundAtMs: context.nowMs })
     const doubted = [...this.#open.values()].flatMap((open) => (sinceMs.has(open.problem.id) ? [] : this.#follow(context, open)))
@@ -59,7 +59,7 @@ export class OpenProblems {
   /** A notice does not tell `default` from the cluster itself, so only the notice of a service is shown in `default`. */
   #inherit({ view, nowMs }: ProblemContext, { id, kind, severity, title, sinceMs, namespace }: Notice): void {
     const service = view.service(headOf(id)[1])
-    const problem: Dated = {
+    const problem: DatedProblem = {
       ...({ kind, severity } as Pick<Problem, 'kind' | 'severity'>),
       id: id as ProblemId,
       title,
@@ -72,7 +72,7 @@ export class OpenProblems {
     this.#sinceMs.set(id, sinceMs)
   }
 
-  #follow(context: ProblemContext, open: Open): readonly Dated[] {
+  #follow(context: ProblemContext, open: Open): readonly DatedProblem[] {
     const [{ problem }, outcome] = [open, outcomeFor(context, open, this.#endings)]
     if (outcome.is === 'unknown') {
       this.#sinceMs.set(problem.id, problem.sinceMs)
@@ -84,12 +84,17 @@ export class OpenProblems {
   }
 }
 
-function outcomeFor(context: ProblemContext, { problem, foundAtMs }: Open, endings: Record<Topic, Ending>): ProblemOutcome {
+function outcomeFor(
+  context: ProblemContext,
+  { problem, foundAtMs }: Open,
+  endings: Record<ProblemTopic, ResolutionCheck>,
+): ProblemOutcome {
   const [[topic, subject], absentMs] = [headOf(problem.id), context.nowMs - foundAtMs]
-  if (!Object.hasOwn(endings, topic)) return closed("the leader's release has no such check")
-  const outcome = endings[topic as Topic](context, subject, problem.sinceMs)
-  if (outcome.is === 'unknown' && absentMs >= unknownMsMax) return closed(`nothing has been known for a day: ${outcome.why}`)
+  if (!Object.hasOwn(endings, topic)) return closedBecause("the leader's release has no such check")
+  const outcome = endings[topic as ProblemTopic](context, subject, problem.sinceMs)
+  if (outcome.is === 'unknown' && absentMs >= unknownMsMax)
+    return closedBecause(`nothing has been known for a day: ${outcome.why}`)
   return outcome.is === 'recovered' && absentMs < (problem.relapseMs ?? 0)
-    ? unknown('it has not run for long enough yet')
+    ? unknownBecause('it has not run for long enough yet')
     : outcome
 }

@@ -7,11 +7,11 @@ import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { Result } from '../../protocol/contract/control.js'
 import { callClockOf, type HolderDeps } from '../coordination/deps.js'
-import { fitting, soon } from './batch.js'
-import type { KeyChanges, Weight } from './input.js'
+import { afterMicrotasks, countFitting } from './batch.js'
+import type { KeyChanges, RequestWeight } from './input.js'
 
 /** What is added atomically. */
-export interface Addition extends Weight {
+export interface JobAddition extends RequestWeight {
   readonly jobs: readonly NewJob[]
   /** Whether each job replaces its namesake. */
   readonly replaces: readonly boolean[]
@@ -31,8 +31,8 @@ interface Added {
   readonly version: number
 }
 
-interface Pending extends Weight {
-  readonly addition: Addition
+interface Pending extends RequestWeight {
+  readonly addition: JobAddition
   readonly endMs: number
   /** The removals of its ids that the app began earlier, and that have not settled. */
   after: readonly Promise<unknown>[]
@@ -41,7 +41,7 @@ interface Pending extends Weight {
   settle(outcome: Added | { readonly error: unknown }): void
 }
 
-export class Adder {
+export class JobAdder {
   readonly #deps: HolderDeps
   readonly #queue: string
   /** The latest unsettled call of each kind, by the job's id. */
@@ -56,7 +56,7 @@ export class Adder {
     this.#queue = queue
   }
 
-  add(addition: Addition): Promise<Added> {
+  add(addition: JobAddition): Promise<Added> {
     const ids = addition.jobs.map(([id]) => id)
     const after = this.#removals.size === 0 ? [] : ids.flatMap((id) => this.#removals.get(id) ?? [])
     return tracked(this.#additions, ids, this.#enqueue(addition, after))
@@ -67,7 +67,7 @@ export class Adder {
     return tracked(this.#removals, [id], this.#additions.get(id)?.then(remove, remove) ?? remove())
   }
 
-  #enqueue(addition: Addition, after: Pending['after']): Promise<Added> {
+  #enqueue(addition: JobAddition, after: Pending['after']): Promise<Added> {
     const [{ clock }, { items, bytes, isAlone, head }] = [this.#deps, addition]
     return new Promise((resolve, reject) => {
       let unlisten: (() => void) | undefined
@@ -86,7 +86,7 @@ export class Adder {
       this.#pending.push(pending)
       if (this.#isSending) return
       this.#isSending = true
-      soon(() => void this.#sendAll())
+      afterMicrotasks(() => void this.#sendAll())
     })
   }
 
@@ -96,13 +96,13 @@ export class Adder {
     const batch = this.#pending.splice(0, this.#nextLength()).filter(({ state }) => state === 'unsent')
     if (batch.length > 0) await this.#send(batch)
     // The callers that were just answered may add again, and belong into the next call.
-    if (this.#pending.length > 0) soon(() => void this.#sendAll())
+    if (this.#pending.length > 0) afterMicrotasks(() => void this.#sendAll())
     else this.#isSending = false
   }
 
   /** A manager of 0.5.0 refuses a whole call that has `replace`. So other jobs share such a call only after one has succeeded. */
   #nextLength(): number {
-    const next = this.#pending.slice(0, fitting(this.#pending))
+    const next = this.#pending.slice(0, countFitting(this.#pending))
     const waitingAt = next.findIndex(({ after }) => after.length > 0)
     const length = waitingAt < 0 ? next.length : waitingAt
     if (this.#knowsReplace) return length

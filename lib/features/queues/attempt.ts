@@ -7,7 +7,7 @@ import { packData, unpackData } from '../../base/wire/app-data.js'
 import { commitBytesMax, resultBytesMax } from '../../model/apps/queue.js'
 import type { Revocation, TakenJob } from '../../protocol/contract/apps/queues.js'
 import type { Params } from '../../protocol/contract/control.js'
-import { unexpected } from '../coordination/duty-options.js'
+import { unexpectedOptionError } from '../coordination/duty-options.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import type { LockLosses } from '../coordination/lock-losses.js'
 import { WorkSignal } from '../coordination/work-signal.js'
@@ -16,18 +16,18 @@ import { AttemptActivity } from './activity/attempt-activity.js'
 import { errorText, stackText } from './error-text.js'
 import { isFinal } from './final-error.js'
 import { type KeyChanges, keyChangesOf, tooLarge, weightOfKeys } from './input.js'
-import type { Starter } from './starter.js'
+import type { AttemptStarter } from './starter.js'
 import type { Stopwatch } from './stopwatches.js'
 import { attemptChannel, traced } from './tracing.js'
 import type { Job } from './types.js'
 
-export type Ending = Omit<Params<'queues.exchange'>['ends'][number], 'id' | 'turn'>
+export type AttemptOutcome = Omit<Params<'queues.exchange'>['ends'][number], 'id' | 'turn'>
 
 export interface AttemptDeps {
   readonly queue: string
   readonly namespace?: string
   readonly clock: Clock
-  readonly starter: Starter
+  readonly starter: AttemptStarter
   readonly locks: LockLosses
   readonly handler: (job: Job<never>) => unknown
   /** The async context in which `work` was called. */
@@ -54,7 +54,7 @@ const lazySignal = {
   },
 }
 
-export class Attempt {
+export class JobAttempt {
   readonly taken: TakenJob
   readonly turn: string
   /** A context of its own, because `AsyncLocalStorage.enterWith` changes the context in which it is called. */
@@ -62,7 +62,7 @@ export class Attempt {
   readonly #deps: AttemptDeps
   readonly #lease: HeldLease
   readonly #sender: ActivitySender
-  readonly #ended: (attempt: Attempt, ending: Ending) => void
+  readonly #ended: (attempt: JobAttempt, ending: AttemptOutcome) => void
   /** Made on first use, because a signal costs more than the rest of an attempt. */
   #signal: WorkSignal | undefined
   #aborted: { readonly reason: unknown; readonly cause: AbortCause } | undefined
@@ -81,7 +81,7 @@ export class Attempt {
     turn: string,
     lease: HeldLease,
     sender: ActivitySender,
-    ended: (attempt: Attempt, ending: Ending) => void,
+    ended: (attempt: JobAttempt, ending: AttemptOutcome) => void,
   ) {
     this.taken = taken
     this.turn = turn
@@ -265,7 +265,7 @@ export class Attempt {
     }
     // A write also has the shape of a check, so `commit(writes)` would fail later as a conflict.
     if (changes.writes === undefined)
-      throw unexpected(label, 'writes', 'expected two arrays, as in commit([], writes)', undefined)
+      throw unexpectedOptionError(label, 'writes', 'expected two arrays, as in commit([], writes)', undefined)
     const keys = keyChangesOf(label, changes, this.#keys)
     const { bytes } = weightOfKeys(keys)
     if (bytes > commitBytesMax) throw tooLarge(label, 'bytes of keys and values', bytes, commitBytesMax, 'write less in one job')
@@ -273,8 +273,9 @@ export class Attempt {
   }
 
   /** A value that cannot be stored does not fail the attempt. A retry would repeat work that has succeeded. */
-  #completion(value: unknown): Ending {
-    const ending: Ending = this.#keys === undefined ? { outcome: 'completed' } : { outcome: 'completed', keys: this.#keys }
+  #completion(value: unknown): AttemptOutcome {
+    const ending: AttemptOutcome =
+      this.#keys === undefined ? { outcome: 'completed' } : { outcome: 'completed', keys: this.#keys }
     if (value === undefined) return ending
     const result = packData(value, 'result', resultBytesMax)
     if (!('message' in result)) return { ...ending, result }
@@ -283,18 +284,18 @@ export class Attempt {
     return { ...ending, error }
   }
 
-  #failure(thrown: unknown): Ending {
+  #failure(thrown: unknown): AttemptOutcome {
     this.#thrown = thrown
     const stack = this.taken[5] === undefined ? '' : stackText(thrown)
     return { outcome: isFinal(thrown) ? 'final' : 'failed', error: errorText(thrown), ...(stack && { stack }) }
   }
 
-  #abortedEnding(suffix = ''): Ending {
+  #abortedEnding(suffix = ''): AttemptOutcome {
     if (this.#aborted?.cause !== 'timeout') return { outcome: 'released' }
     return { outcome: 'timeout', error: errorText(messageOf(this.#aborted.reason) + suffix) }
   }
 
-  #end(ending: Ending): void {
+  #end(ending: AttemptOutcome): void {
     if (this.#phase === 'over' && ending.outcome !== 'completed') return
     if (this.#phase === 'running') this.#deps.starter.stopwatches.end(this.#watch)
     this.#phase = 'over'

@@ -1,7 +1,7 @@
 /** The public `queues` object. */
 
 import { unpackData } from '../../base/wire/app-data.js'
-import type { Calls } from '../../control/client/calls.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import { settingNames } from '../../model/apps/queue.js'
 import type { QueueJobSummary, QueueStatus, Queues } from '../../protocol/contract/apps/queues.js'
 import type { Call } from '../../protocol/contract/call.js'
@@ -12,7 +12,7 @@ import type { Params } from '../../protocol/contract/control.js'
 /** A million jobs take a thousand commands. */
 const bulkDeadlineMs = 300_000
 
-export function queuesClient({ call }: Calls): Pick<Cluster, 'queues'> {
+export function queuesClient({ call }: ClientCalls): Pick<Cluster, 'queues'> {
   const configure = async (name: string, params: Params<'queues.configure'>, o: Call | undefined): Promise<void> => {
     await call('queues.configure', params, o, { name })
   }

@@ -18,7 +18,7 @@ import {
 import { keyChangesSchema } from '../../protocol/contract/apps/queues.js'
 import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Params } from '../../protocol/contract/control.js'
-import { unexpected } from '../coordination/duty-options.js'
+import { unexpectedOptionError } from '../coordination/duty-options.js'
 import type { JobDefaults, JobKeys, JobOptions, JobWrite } from './types.js'
 
 export type KeyChanges = NonNullable<Params<'queues.add'>['entries'][number]['keys']>
@@ -32,12 +32,12 @@ export function numberOf(label: string, option: keyof typeof ranges, value: unkn
   if (option === 'delayMs' && typeof value === 'number' && value < 0) return 0
   const rounded = option.endsWith('Ms') ? roundUpMs(value) : value
   if (isInRange(option, rounded)) return rounded
-  throw unexpected(label, option, rangeMessage(option), value)
+  throw unexpectedOptionError(label, option, rangeMessage(option), value)
 }
 
 export function nameOf(label: string, option: string, value: unknown): string {
-  if (!isName(value)) throw unexpected(label, option, queueNameMessage, value)
-  if (losesLeadingMark(value)) throw unexpected(label, option, leadingMarkMessage, value)
+  if (!isName(value)) throw unexpectedOptionError(label, option, queueNameMessage, value)
+  if (losesLeadingMark(value)) throw unexpectedOptionError(label, option, leadingMarkMessage, value)
   return value
 }
 
@@ -60,8 +60,8 @@ export function newJobOf(label: string, data: unknown, o: JobOptions, defaults: 
 }
 
 export function isReplacing(label: string, { id, replace = false }: JobOptions): boolean {
-  if (typeof replace !== 'boolean') throw unexpected(label, 'replace', 'expected true or false', replace)
-  if (replace && id === undefined) throw unexpected(label, 'id', 'expected the id of the job to replace', id)
+  if (typeof replace !== 'boolean') throw unexpectedOptionError(label, 'replace', 'expected true or false', replace)
+  if (replace && id === undefined) throw unexpectedOptionError(label, 'id', 'expected the id of the job to replace', id)
   return replace
 }
 
@@ -76,7 +76,7 @@ function dataOf(label: string, data: unknown): Uint8Array {
 /** Undefined if there is neither a check nor a write. @param earlier Comes before the new changes. */
 export function keyChangesOf(label: string, { checks = [], writes = [] }: JobKeys, earlier?: KeyChanges): KeyChanges | undefined {
   for (const [option, items] of Object.entries({ checks, writes }))
-    if (!Array.isArray(items)) throw unexpected(label, option, 'expected an array, which may be empty', items)
+    if (!Array.isArray(items)) throw unexpectedOptionError(label, option, 'expected an array, which may be empty', items)
   if (checks.length + writes.length === 0) return earlier
   const result = v.safeParse(keyChangesSchema, {
     checks: [...(earlier?.checks ?? []), ...checks.map(withOwnBytes)],
@@ -104,12 +104,12 @@ function withOwnBytes(item: object): unknown {
 }
 
 /** What a part adds to a request. Each job, check and write is one item. */
-export interface Weight {
+export interface RequestWeight {
   readonly items: number
   readonly bytes: number
 }
 
-export function weightOfKeys(keys: KeyChanges | undefined): Weight {
+export function weightOfKeys(keys: KeyChanges | undefined): RequestWeight {
   const all = keys === undefined ? [] : [...keys.checks, ...keys.writes]
   return { items: all.length, bytes: all.reduce((sum, { key, value }) => sum + Buffer.byteLength(key) + (value?.length ?? 0), 0) }
 }

@@ -1,6 +1,6 @@
 import { managerFeature } from '../../control/manager/feature.js'
 import { type FeatureDeps, termSlot } from '../../control/manager/feature-list.js'
-import { Handover } from '../topics/handover.js'
+import { BacklogHandover } from '../topics/handover.js'
 import { JobActivity } from './activity/job-activity.js'
 import { queueHandlers } from './leader/handlers.js'
 import { queueProblems } from './leader/problems.js'
@@ -11,7 +11,11 @@ import { scheduleHandlers } from './schedules/handlers.js'
 /** Job queues, their workers and their schedules. */
 export function queuesManager(deps: FeatureDeps & Pick<QueueControllerDeps, 'leaseLeftMs'>) {
   const queues = termSlot<QueueController>(deps)
-  const handover = new Handover(deps, 'queues.handover', (term) => new JobActivity(() => deps.store.view(), deps.clock, term))
+  const handover = new BacklogHandover(
+    deps,
+    'queues.handover',
+    (term) => new JobActivity(() => deps.store.view(), deps.clock, term),
+  )
   return managerFeature({
     handlers: { ...queueHandlers({ ...deps, handover, queueController: queues.get }), ...scheduleHandlers(deps) },
     controllers: [() => queues.hold(new QueueController(deps, handover.state)), () => jobScheduleController(deps)],
@@ -19,8 +23,8 @@ export function queuesManager(deps: FeatureDeps & Pick<QueueControllerDeps, 'lea
     handedOver: () => handover.finished(),
     problems: queueProblems,
     offers: {
-      workersOf: (queue: string) => queues.peek()?.followers.workersOf(queue),
-      hasBlockedWorker: (queue: string) => queues.peek()?.followers.hasBlockedWorker(queue),
+      workersOf: (queue: string) => queues.peek()?.workers.workersOf(queue),
+      hasBlockedWorker: (queue: string) => queues.peek()?.workers.hasBlockedWorker(queue),
     },
   })
 }

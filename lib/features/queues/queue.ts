@@ -16,11 +16,11 @@ import type { Subscription } from '../../protocol/contract/apps/topics.js'
 import type { Call, CallHead } from '../../protocol/contract/call.js'
 import { headOf, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import { termsOf, unexpected } from '../coordination/duty-options.js'
-import { type Holder, holderOf } from '../coordination/holder.js'
+import { termsOf, unexpectedOptionError } from '../coordination/duty-options.js'
+import { holderOf, type LeaseProvider } from '../coordination/lease-provider.js'
 import { subscribeToEvents } from './activity/event-stream.js'
-import { Adder } from './adder.js'
-import { fitting } from './batch.js'
+import { JobAdder } from './adder.js'
+import { countFitting } from './batch.js'
 import {
   bytesOfJob,
   defaultOptions,
@@ -34,11 +34,11 @@ import {
   tooLarge,
   weightOfKeys,
 } from './input.js'
-import { Results } from './results.js'
+import { JobResults } from './results.js'
 import { scheduleOf, scheduleOptions } from './schedules/request.js'
 import { addChannel, traced } from './tracing.js'
 import type { AddedJob, JobDefaults, JobKeys, Queue, QueueCall, QueueWorker, ResultOptions, WorkOptions } from './types.js'
-import { Worker, type WorkerTerms } from './worker.js'
+import { JobWorker, type JobWorkerSettings } from './worker.js'
 
 /** 82 bits. A collision with any of a million kept jobs would drop the new job, so the 62 bits of other ids are too few. */
 const newId = customAlphabet('0123456789abcdefghijklmnopqrstuvwxyz', 16)
@@ -65,11 +65,11 @@ export function createQueue<Data = unknown, Result = unknown>(
 ): Queue<Data, Result> {
   const defaults = copyInput(jobDefaults)
   const holder = holderOf(cluster)
-  if (holder === undefined) throw unexpected('createQueue', 'cluster', 'expected a peer or a client', typeof cluster)
+  if (holder === undefined) throw unexpectedOptionError('createQueue', 'cluster', 'expected a peer or a client', typeof cluster)
   const label = `queue ${nameOf('createQueue', 'name', name)}`
   rejectUnknownOptions(label, defaults, defaultOptions)
   newJobOf(label, undefined, {}, defaults, 'id')
-  const [{ queues }, adder, results] = [cluster, new Adder(holder.deps, name), new Results(holder, name)]
+  const [{ queues }, adder, results] = [cluster, new JobAdder(holder.deps, name), new JobResults(holder, name)]
   const [addLabel, manyLabel] = [`${label}: add`, `${label}: addMany`]
 
   const result = async (id: string, version: number, o?: ResultOptions): Promise<Result> => {
@@ -125,7 +125,7 @@ export function createQueue<Data = unknown, Result = unknown>(
     },
     async addMany(items, o) {
       const [head, keys] = [headFor(manyLabel, o, manyOptions), keysOf(manyLabel, o)]
-      if (!Array.isArray(items as unknown)) throw unexpected(manyLabel, 'jobs', 'expected an array of { data }', items)
+      if (!Array.isArray(items as unknown)) throw unexpectedOptionError(manyLabel, 'jobs', 'expected an array of { data }', items)
       if (items.length > jobsMax) throw tooLarge(manyLabel, 'jobs', items.length, jobsMax, 'a cluster holds no more')
       const jobs: NewJob[] = []
       const replaces: boolean[] = []
@@ -136,18 +136,18 @@ export function createQueue<Data = unknown, Result = unknown>(
         if (at > 0 && at % encodedPerTick === 0) await setImmediate()
         const own = `${manyLabel}: jobs.${at}`
         if (typeof item !== 'object' || item === null || !('data' in item))
-          throw unexpected(own, 'data', 'expected { data }', item)
+          throw unexpectedOptionError(own, 'data', 'expected { data }', item)
         rejectUnknownOptions(own, item, itemOptions)
         replaces.push(isReplacing(own, item))
         jobs.push(newJobOf(own, item.data, item, defaults, `${head.requestId}.${at}`))
       }
       const weights = jobs.map((job) => ({ items: 1, bytes: bytesOfJob(job) }))
-      if (keys !== undefined || fitting(weights) === jobs.length)
+      if (keys !== undefined || countFitting(weights) === jobs.length)
         return jobs.length === 0 && keys === undefined ? [] : await send(jobs, replaces, keys, head, o)
       // The ids of the jobs make a repetition safe, so the parts need no request ids.
       const added: AddedJob<Result>[] = []
       while (added.length < jobs.length) {
-        const part = jobs.slice(added.length, added.length + fitting(weights, added.length))
+        const part = jobs.slice(added.length, added.length + countFitting(weights, added.length))
         const partReplaces = replaces.slice(added.length, added.length + part.length)
         try {
           added.push(...(await send(part, partReplaces, undefined, head, { onWarning: o?.onWarning })))
@@ -205,14 +205,14 @@ export function createQueue<Data = unknown, Result = unknown>(
     events(o) {
       rejectUnknownOptions(`${label}: events`, o, ['signal', 'onGap'])
       if (o?.onGap !== undefined && typeof o.onGap !== 'function')
-        throw unexpected(`${label}: events`, 'onGap', 'expected a function', o.onGap)
+        throw unexpectedOptionError(`${label}: events`, 'onGap', 'expected a function', o.onGap)
       return subscribeToEvents(holder, name, copyInput(o ?? {})) as Subscription<QueueEvent>
     },
   }
 }
 
 function headFor(label: string, o: QueueCall | undefined, known: readonly string[]): CallHead {
-  if (typeof o === 'number') throw unexpected(label, 'options', 'expected an object, such as { delayMs }', o)
+  if (typeof o === 'number') throw unexpectedOptionError(label, 'options', 'expected an object, such as { delayMs }', o)
   rejectUnknownOptions(label, o, known)
   const { requestId = newId(), deadlineMs, signal } = o ?? {}
   return headOf(label, { requestId, deadlineMs, signal } as Call)
@@ -223,22 +223,22 @@ function keysOf(label: string, o: JobKeys | undefined): KeyChanges | undefined {
 }
 
 function startWorker(
-  holder: Holder,
+  holder: LeaseProvider,
   queue: string,
-  handler: WorkerTerms['handler'],
+  handler: JobWorkerSettings['handler'],
   o: WorkOptions<never> | undefined,
 ): QueueWorker {
   const label = `queue ${queue}: work`
-  if (typeof handler !== 'function') throw unexpected(label, 'handler', 'expected a function', handler)
-  if (typeof o === 'number') throw unexpected(label, 'options', 'expected an object, such as { concurrency }', o)
+  if (typeof handler !== 'function') throw unexpectedOptionError(label, 'handler', 'expected a function', handler)
+  if (typeof o === 'number') throw unexpectedOptionError(label, 'options', 'expected an object, such as { concurrency }', o)
   rejectUnknownOptions(label, o, ['concurrency', 'leaseMs', 'stopMs', 'onFailed'])
   const onFailed = o?.onFailed
   if (onFailed !== undefined && typeof onFailed !== 'function')
-    throw unexpected(label, 'onFailed', 'expected a function', onFailed)
+    throw unexpectedOptionError(label, 'onFailed', 'expected a function', onFailed)
   rejectGenerator(`${label}: handler`, handler)
   const [concurrency, stopMs] = [numberOf(label, 'concurrency', o?.concurrency, 1), numberOf(label, 'stopMs', o?.stopMs, 30_000)]
   const lease = termsOf(label, o?.leaseMs === undefined ? {} : { leaseMs: o.leaseMs })
-  const worker = new Worker(holder, { queue, handler, onFailed, concurrency, lease, stopMs })
+  const worker = new JobWorker(holder, { queue, handler, onFailed, concurrency, lease, stopMs })
   worker.start()
   const stop: QueueWorker['stop'] = async (o) => {
     rejectUnknownOptions(`queue ${queue}: stop`, o, ['timeoutMs'])

@@ -8,9 +8,9 @@ import { SkeinError } from '../../base/errors.js'
 import { unpackData } from '../../base/wire/app-data.js'
 import { awaitedIdsMax, type JobEnding } from '../../protocol/contract/apps/queues.js'
 import { callClockOf } from '../coordination/deps.js'
-import { follow } from '../coordination/follow.js'
-import type { Holder } from '../coordination/holder.js'
-import { soon } from './batch.js'
+import { followStream } from '../coordination/follow.js'
+import type { LeaseProvider } from '../coordination/lease-provider.js'
+import { afterMicrotasks } from './batch.js'
 
 interface Wait {
   readonly id: string
@@ -31,13 +31,13 @@ interface Stream {
 /** Beyond this many streams, the smaller half is merged. A link has capacity for about a thousand calls and streams. */
 const streamsMax = 32
 
-export class Results {
-  readonly #holder: Holder
+export class JobResults {
+  readonly #holder: LeaseProvider
   readonly #queue: string
   readonly #streams = new Set<Stream>()
   readonly #unsent = new Set<Wait>()
 
-  constructor(holder: Holder, queue: string) {
+  constructor(holder: LeaseProvider, queue: string) {
     this.#holder = holder
     this.#queue = queue
   }
@@ -48,7 +48,7 @@ export class Results {
     const undo: (() => void)[] = []
     return new Promise((resolve, reject) => {
       const wait: Wait = { id, version, resolve, reject }
-      if (this.#unsent.add(wait).size === 1) soon(() => this.#send())
+      if (this.#unsent.add(wait).size === 1) afterMicrotasks(() => this.#send())
       const giveUp = (error: SkeinError): void => {
         this.#end(wait)
         reject(error)
@@ -95,7 +95,7 @@ export class Results {
       return deps.caller.stream('queues.results', request, signal)
     }
     const unlisten = whenAborted(stopped, () => fail(stopped.reason))
-    await follow(deps, stream.over.signal, open, (endings) => {
+    await followStream(deps, stream.over.signal, open, (endings) => {
       for (const ending of endings) this.#deliver(stream, ending)
     }).catch(fail)
     unlisten()

@@ -4,10 +4,10 @@
  */
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
-import { soon } from './batch.js'
+import { afterMicrotasks } from './batch.js'
 import { Stopwatches } from './stopwatches.js'
 
-export interface Start {
+export interface AttemptStart {
   readonly attempt: { start(): void; started(): void }
   /** Asks the leader something. A renewal that was sent earlier has its response by then. Never rejects. */
   readonly roundTrip: () => Promise<unknown>
@@ -18,19 +18,19 @@ const yieldAfterMs = 50
 /** A renewal needs several turns, so a round trip follows this much work. It must be well below the shortest lease. */
 const roundTripAfterMs = 250
 
-const starters = new WeakMap<Clock, Starter>()
+const starters = new WeakMap<Clock, AttemptStarter>()
 
 /** Peers and clients that share an event loop also share their clock. */
-export function starterOf(clock: Clock): Starter {
-  const starter = starters.get(clock) ?? new Starter(clock)
+export function starterOf(clock: Clock): AttemptStarter {
+  const starter = starters.get(clock) ?? new AttemptStarter(clock)
   starters.set(clock, starter)
   return starter
 }
 
-export class Starter {
+export class AttemptStarter {
   readonly stopwatches: Stopwatches
   readonly #clock: Clock
-  readonly #starts: Start[] = []
+  readonly #starts: AttemptStart[] = []
   readonly #atBreak: (() => void)[] = []
   #state: 'idle' | 'starting' | 'resting' = 'idle'
   #sinceYieldMs = 0
@@ -41,17 +41,17 @@ export class Starter {
     this.stopwatches = new Stopwatches(clock)
   }
 
-  add(start: Start): void {
+  add(start: AttemptStart): void {
     this.#starts.push(start)
     if (this.#state !== 'idle') return
     this.#state = 'starting'
-    soon(() => this.#next(this.#clock.now()))
+    afterMicrotasks(() => this.#next(this.#clock.now()))
   }
 
   /** Runs `callback` once no further handler starts in this turn, so that quick jobs are reported together. */
   atBreak(callback: () => void): void {
     if (this.#state === 'starting') this.#atBreak.push(callback)
-    else soon(callback)
+    else afterMicrotasks(callback)
   }
 
   #next(beganMs: number): void {
@@ -59,7 +59,7 @@ export class Starter {
     this.#enter(start === undefined ? 'idle' : 'starting')
     if (start === undefined) return
     start.attempt.start()
-    soon(() => {
+    afterMicrotasks(() => {
       const nowMs = this.#clock.now()
       start.attempt.started()
       this.#sinceYieldMs += nowMs - beganMs
@@ -68,7 +68,7 @@ export class Starter {
     })
   }
 
-  async #rest({ roundTrip }: Start): Promise<void> {
+  async #rest({ roundTrip }: AttemptStart): Promise<void> {
     this.#enter('resting')
     this.#sinceRoundTripMs += this.#sinceYieldMs
     this.#sinceYieldMs = 0

@@ -4,34 +4,34 @@ import { deferred } from '../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { settlesWithin } from '../../base/pause.js'
-import { marked } from '../../base/wire/known-fields.js'
+import { markIgnorable } from '../../base/wire/known-fields.js'
 import { isFailure, jobsPerCommand } from '../../model/apps/queue.js'
 import type { ActivityUpdate, Revocation, TakenJob, WorkerNotice } from '../../protocol/contract/apps/queues.js'
 import type { Params } from '../../protocol/contract/control.js'
 import type { HolderDeps } from '../coordination/deps.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import { ActivitySender } from './activity/activity-sender.js'
-import { Attempt, type AttemptDeps, type Ending } from './attempt.js'
-import { fitting } from './batch.js'
-import type { Failures } from './failures.js'
-import { type Weight, weightOfKeys } from './input.js'
-import type { Choice } from './lease-choice.js'
+import { type AttemptDeps, type AttemptOutcome, JobAttempt } from './attempt.js'
+import { countFitting } from './batch.js'
+import type { FailureReporter } from './failure-reporter.js'
+import { type RequestWeight, weightOfKeys } from './input.js'
+import type { ChosenLease } from './lease-selector.js'
 
-export type End = Params<'queues.exchange'>['ends'][number]
+export type EndedAttempt = Params<'queues.exchange'>['ends'][number]
 
 export interface WorkerSessionDeps extends AttemptDeps, Pick<HolderDeps, 'random' | 'caller'> {
   readonly worker: string
   readonly concurrency: number
   /** The worker's sessions, which share its slots. Only the newest takes jobs. */
   readonly sessions: ReadonlySet<WorkerSession>
-  readonly failures: Failures
+  readonly failures: FailureReporter
   /** Takes the ends that the lease can no longer report. Never rejects. */
-  readonly reportLate: (ends: readonly End[], after?: Promise<void>) => Promise<void>
+  readonly reportLate: (ends: readonly EndedAttempt[], after?: Promise<void>) => Promise<void>
 }
 
-interface Report extends Weight {
-  readonly attempt: Attempt
-  readonly end: End
+interface Report extends RequestWeight {
+  readonly attempt: JobAttempt
+  readonly end: EndedAttempt
   readonly update: ActivityUpdate | undefined
 }
 
@@ -41,7 +41,7 @@ const roundTripMs = 1_000
 const lateReportMs = 5_000
 /** Without a leader, a session that has nothing to report ends after this time. */
 const lastExchangeMs = 500
-const mayBlock = marked({ mayBlock: true })
+const mayBlock = markIgnorable({ mayBlock: true })
 
 export class WorkerSession {
   readonly id: string
@@ -49,9 +49,9 @@ export class WorkerSession {
   readonly #deps: WorkerSessionDeps
   readonly #mayBlock: boolean
   readonly #sender: ActivitySender
-  readonly #running = new Set<Attempt>()
+  readonly #running = new Set<JobAttempt>()
   /** The revoked attempts in `#running` that ignore their signals. They keep their holds, but not their slots. */
-  readonly #hung = new Set<Attempt>()
+  readonly #hung = new Set<JobAttempt>()
   readonly #reports: Report[] = []
   readonly #done = deferred()
   readonly #unlisten: () => void
@@ -68,7 +68,7 @@ export class WorkerSession {
   #isRetired = false
   #isClosing = false
 
-  constructor(deps: WorkerSessionDeps, lease: HeldLease, { mayBlock }: Pick<Choice, 'mayBlock'>) {
+  constructor(deps: WorkerSessionDeps, lease: HeldLease, { mayBlock }: Pick<ChosenLease, 'mayBlock'>) {
     this.id = `${deps.worker}.${makeId(deps.random)}`
     this.#deps = deps
     this.lease = lease
@@ -165,7 +165,7 @@ export class WorkerSession {
       const notes = reports.flatMap(({ update }) => update ?? [])
       // Only a leader of level 8 tells a worker of the jobs that its predecessor has taken early.
       const nextTurn = this.lease.hasHandBack ? `${this.id}.${this.#exchangeCount}` : undefined
-      const ignorable = marked({ ...(notes.length > 0 && { notes }), ...(nextTurn !== undefined && { nextTurn }) })
+      const ignorable = markIgnorable({ ...(notes.length > 0 && { notes }), ...(nextTurn !== undefined && { nextTurn }) })
       const jobs = await this.lease.call('queues.exchange', { ...request, ...ignorable })
       this.#owesExchange = nextTurn !== undefined && jobs.length < take
       // The leader wakes only a worker whose last exchange left a slot empty.
@@ -183,7 +183,7 @@ export class WorkerSession {
   }
 
   #nextReports(): readonly Report[] {
-    return this.#reports.splice(0, fitting(this.#reports))
+    return this.#reports.splice(0, countFitting(this.#reports))
   }
 
   #reportLate(reports: readonly Report[]): void {
@@ -197,14 +197,14 @@ export class WorkerSession {
 
   /** @param hasSlot An early take may bring more jobs than a retired session has asked for. */
   #start(job: TakenJob, turn: string, hasSlot: boolean): void {
-    const attempt = new Attempt(this.#deps, job, turn, this.lease, this.#sender, this.#ended)
+    const attempt = new JobAttempt(this.#deps, job, turn, this.lease, this.#sender, this.#ended)
     this.#running.add(attempt)
     this.#checkRevoked(attempt)
     if (this.#isClosing || !hasSlot || job[5] === 0) attempt.withdraw()
     else this.#deps.starter.add({ attempt, roundTrip: this.#roundTrip })
   }
 
-  #checkRevoked(attempt: Attempt): void {
+  #checkRevoked(attempt: JobAttempt): void {
     const revocation = this.#revoked?.get(attempt.taken[0])
     if (revocation?.[1] !== attempt.turn) return
     attempt.revoke(revocation[2], () => {
@@ -213,7 +213,7 @@ export class WorkerSession {
     })
   }
 
-  readonly #ended = (attempt: Attempt, ending: Ending): void => {
+  readonly #ended = (attempt: JobAttempt, ending: AttemptOutcome): void => {
     const [id, { items, bytes }] = [attempt.taken[0], weightOfKeys(ending.keys)]
     const own = 3 * (id.length + (ending.error?.length ?? 0) + (ending.stack?.length ?? 0)) + (ending.result?.length ?? 0)
     this.#running.delete(attempt)

@@ -8,21 +8,21 @@ import { makeId } from '../../base/ids.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { rejectGenerator } from '../../base/user-code.js'
-import { marked } from '../../base/wire/known-fields.js'
+import { markIgnorable } from '../../base/wire/known-fields.js'
 import type { WorkerNotice } from '../../protocol/contract/apps/queues.js'
 import { GracefulStop } from '../coordination/graceful-stop.js'
 import type { HeldLease } from '../coordination/held-lease.js'
-import type { Holder } from '../coordination/holder.js'
 import { reportLateSuccess } from '../coordination/late-success.js'
 import type { LeaseTerms } from '../coordination/lease-pool.js'
+import type { LeaseProvider } from '../coordination/lease-provider.js'
 import { type AttemptDeps, graceMs, newScope } from './attempt.js'
-import { type FailureDeps, Failures } from './failures.js'
-import { type Choice, LeaseChoice } from './lease-choice.js'
+import { type FailureDeps, FailureReporter } from './failure-reporter.js'
+import { type ChosenLease, LeaseSelector } from './lease-selector.js'
 import { starterOf } from './starter.js'
 import type { Job } from './types.js'
-import { type End, WorkerSession, type WorkerSessionDeps } from './worker-session.js'
+import { type EndedAttempt, WorkerSession, type WorkerSessionDeps } from './worker-session.js'
 
-export interface WorkerTerms extends Pick<AttemptDeps, 'queue' | 'handler'>, Pick<FailureDeps, 'onFailed'> {
+export interface JobWorkerSettings extends Pick<AttemptDeps, 'queue' | 'handler'>, Pick<FailureDeps, 'onFailed'> {
   readonly concurrency: number
   readonly lease: LeaseTerms
   readonly stopMs: number
@@ -35,14 +35,14 @@ const warnEveryMs = 1_000
 /** A lease's timer is this late only after a block or a pause. In a partition it fires on time. */
 const blockedMs = 250
 
-export class Worker {
+export class JobWorker {
   /** The running calls of the handler and of `onFailed`. */
   readonly handlers = new HandlerGroup()
-  readonly #holder: Holder
-  readonly #terms: WorkerTerms
+  readonly #holder: LeaseProvider
+  readonly #terms: JobWorkerSettings
   readonly #stopping = new AbortController()
   readonly #gracefulStop: GracefulStop
-  readonly #choice: LeaseChoice
+  readonly #choice: LeaseSelector
   readonly #deps: WorkerSessionDeps
   /** By kind: the last warning, and how many were left out since. */
   readonly #warned = new Map<string, { readonly atMs: number; leftOut: number }>()
@@ -51,11 +51,11 @@ export class Worker {
   #work: Promise<void> = Promise.resolve()
   #lateReports: Promise<unknown> = Promise.resolve()
 
-  constructor(holder: Holder, terms: WorkerTerms) {
+  constructor(holder: LeaseProvider, terms: JobWorkerSettings) {
     this.#holder = holder
     this.#terms = terms
     this.#gracefulStop = new GracefulStop(holder.deps.clock)
-    this.#choice = new LeaseChoice(terms.lease, { hasThread: holder.deps.openLease !== undefined })
+    this.#choice = new LeaseSelector(terms.lease, { hasThread: holder.deps.openLease !== undefined })
     const { queue, handler, onFailed, concurrency } = terms
     const { run } = this.handlers
     const deps = {
@@ -71,7 +71,7 @@ export class Worker {
       starter: starterOf(holder.deps.clock),
       warn: this.#warn.bind(this),
     }
-    this.#deps = { ...deps, failures: new Failures(deps), reportLate: this.#reportLate.bind(this) }
+    this.#deps = { ...deps, failures: new FailureReporter(deps), reportLate: this.#reportLate.bind(this) }
   }
 
   /** @throws {SkeinError} ERR_SKEIN_STOPPED */
@@ -119,7 +119,7 @@ export class Worker {
     }
   }
 
-  async #reportLate(ends: readonly End[], after = Promise.resolve()): Promise<void> {
+  async #reportLate(ends: readonly EndedAttempt[], after = Promise.resolve()): Promise<void> {
     if (ends.length === 0) return
     const [{ deps, stopped }, { queue }, earlier] = [this.#holder, this.#terms, this.#lateReports]
     const report = after.then(() => reportLateSuccess(deps, 'queues.endLate', { queue, ends }, stopped))
@@ -132,7 +132,7 @@ export class Worker {
   }
 
   /** Resolves when the worker needs another lease, or when this one has ended or the worker stops, and its attempts are over. */
-  async #serve(lease: HeldLease, choice: Choice): Promise<void> {
+  async #serve(lease: HeldLease, choice: ChosenLease): Promise<void> {
     const [{ clock }, session, retired] = [this.#deps, new WorkerSession(this.#deps, lease, choice), deferred()]
     const retire = (): void => {
       session.retire()
@@ -152,7 +152,7 @@ export class Worker {
   }
 
   /** Passes the leader's notices on until the session is done. */
-  async #follow(session: WorkerSession, { wasBlocked }: Choice, receive: (notice: WorkerNotice) => void): Promise<void> {
+  async #follow(session: WorkerSession, { wasBlocked }: ChosenLease, receive: (notice: WorkerNotice) => void): Promise<void> {
     const [{ deps }, { queue, concurrency }, { lease }, done] = [this.#holder, this.#terms, session, new AbortController()]
     this.#sessions.add(session)
     // A worker that stops follows the leader until its jobs have ended, because they can still be cancelled.
@@ -166,7 +166,7 @@ export class Worker {
       lease: lease.id,
       worker: session.id,
       concurrency,
-      ...(wasBlocked && lease.hasHandBack && marked({ wasBlocked })),
+      ...(wasBlocked && lease.hasHandBack && markIgnorable({ wasBlocked })),
     }
     // A cluster below level 6 refuses this, and then takes the worker for idle.
     if (deps.task !== undefined) lease.call('leases.setTask', { lease: lease.id, task: deps.task }).catch(() => undefined)

@@ -2,7 +2,7 @@ import type { Handlers } from '../../control/manager/api/handlers.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
-import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { recovered } from '../../control/manager/problem-outcome.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
 import { describeData, isPath, sourceOf } from '../../model/data/volume.js'
@@ -13,7 +13,7 @@ import { isRehearsal, lostBindings } from '../../protocol/store/resources/cluste
 import { stacksInRebuild } from '../../protocol/store/resources/stack/queries.js'
 import { within } from '../../protocol/store/within.js'
 import { rehearsalWarning } from '../backup/restore-warnings.js'
-import { type Machine, planRebuild } from './placement.js'
+import { planRebuild, type RebuildHost } from './placement.js'
 
 /** The survey starts a container. */
 const surveyWithinMs = 50_000
@@ -42,7 +42,7 @@ export function rebuildManager(deps: FeatureDeps) {
   return managerFeature({ handlers, problems: { finders: [findRebuild], endings: { rebuild: () => recovered } } })
 }
 
-async function machinesOf({ store, engines }: FeatureDeps): Promise<ReadonlyMap<string, Machine>> {
+async function machinesOf({ store, engines }: FeatureDeps): Promise<ReadonlyMap<string, RebuildHost>> {
   const sources = [...new Set(lostBindings(store.view()).map(({ name }) => sourceOf(name)))]
   const nodes = sources.length === 0 ? [] : engines.nodes()
   const [inspections, surveys] = await Promise.all([
@@ -57,7 +57,7 @@ async function machinesOf({ store, engines }: FeatureDeps): Promise<ReadonlyMap<
   )
 }
 
-function* findRebuild({ view }: ProblemContext): Generator<Found> {
+function* findRebuild({ view }: ProblemContext): Generator<FoundProblem> {
   const lost = lostBindings(view).map(({ name }) => describeData(name))
   const isAwaited = lost.length > leftOverData(view).size
   if (lost.length > 0)

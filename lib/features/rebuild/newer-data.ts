@@ -3,14 +3,14 @@
 import { isOneOf } from '../../base/errors.js'
 import { ageText } from '../../model/data/transfer.js'
 import { listOf } from '../../model/nodes/host-measures.js'
-import { labelOf, type Manifest } from '../backup/off-site/manifest.js'
-import { type OpenRun, openRun } from '../backup/off-site/read-run.js'
-import type { Target } from '../backup/off-site/target.js'
+import { type BackupManifest, labelOf } from '../backup/off-site/manifest.js'
+import { type OpenedBackup, openRun } from '../backup/off-site/read-run.js'
+import type { ObjectStore } from '../backup/off-site/target.js'
 
 /** Like `openRun`, and also reads the manifests of the incomplete backups that it has passed over, newest first. */
-export async function openWithNewer(target: Target, o: Parameters<typeof openRun>[1]): Promise<OpenRun> {
+export async function openWithNewer(target: ObjectStore, o: Parameters<typeof openRun>[1]): Promise<OpenedBackup> {
   const run = await openRun(target, o)
-  const newer: Manifest[] = []
+  const newer: BackupManifest[] = []
   for (const { name } of run.passedOver.filter(({ state }) => state === 'incomplete')) {
     // Backups mostly share their key, and deriving one is slow.
     const opening = openRun(target, { key: run.key, run: name, signal: o.signal }).catch(() =>
@@ -27,7 +27,10 @@ export async function openWithNewer(target: Target, o: Parameters<typeof openRun
 }
 
 /** One warning for each backup that has the newest data of some volume. It names all of them. Pure. */
-export function newerDataWarnings(restored: Pick<Manifest, 'startedAtMs'>, newer: readonly Manifest[]): readonly string[] {
+export function newerDataWarnings(
+  restored: Pick<BackupManifest, 'startedAtMs'>,
+  newer: readonly BackupManifest[],
+): readonly string[] {
   const named = new Set<string>()
   return newer.flatMap(({ run, startedAtMs, volumes, missing }) => {
     const labels = volumes.map(labelOf).filter((label) => !named.has(label))

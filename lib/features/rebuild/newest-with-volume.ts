@@ -2,16 +2,16 @@
 
 import { isOneOf } from '../../base/errors.js'
 import { damagedName } from '../backup/off-site/layout.js'
-import type { Manifest } from '../backup/off-site/manifest.js'
-import { listRuns, type OpenRun, openRun } from '../backup/off-site/read-run.js'
-import type { Target } from '../backup/off-site/target.js'
+import type { BackupManifest } from '../backup/off-site/manifest.js'
+import { listRuns, type OpenedBackup, openRun } from '../backup/off-site/read-run.js'
+import type { ObjectStore } from '../backup/off-site/target.js'
 
 interface Wanted {
   /** The id of the cluster that gets the volume. */
   readonly cluster: string
-  holdsVolume(manifest: Manifest): boolean
+  holdsVolume(manifest: BackupManifest): boolean
   /** The cluster knew the volume at that time, but it had no data. */
-  wasDeleted?(manifest: Manifest): boolean
+  wasDeleted?(manifest: BackupManifest): boolean
   /** Called if the volume comes from a backup before the newest complete one. */
   onOlder?(run: string): void
 }
@@ -23,7 +23,11 @@ const unreadable = ['ERR_SKEIN_NOT_FOUND', 'ERR_SKEIN_CORRUPT', 'ERR_SKEIN_LOCKE
  * complete backup's cluster, because an unrelated cluster on the same target may have a volume of the same name.
  * @throws {SkeinError} as `openRun`
  */
-export async function openNewestWith(target: Target, o: Parameters<typeof openRun>[1], wanted: Wanted): Promise<OpenRun> {
+export async function openNewestWith(
+  target: ObjectStore,
+  o: Parameters<typeof openRun>[1],
+  wanted: Wanted,
+): Promise<OpenedBackup> {
   const usual = openRun(target, o)
   if (o.run !== undefined) return await usual
   const complete = await ifReadable(usual)
@@ -47,7 +51,7 @@ export async function openNewestWith(target: Target, o: Parameters<typeof openRu
   return complete
 }
 
-function ifReadable(opening: Promise<OpenRun>): Promise<OpenRun | undefined> {
+function ifReadable(opening: Promise<OpenedBackup>): Promise<OpenedBackup | undefined> {
   return opening.catch((error: unknown) => {
     if (!isOneOf(error, unreadable)) throw error
     return undefined

@@ -5,14 +5,14 @@ import { inNamespace } from '../../model/tenants/namespace.js'
 import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import { restoredArchive } from '../backup/command-archive.js'
-import type { BackupRunInfo } from '../backup/founded-tables.js'
-import type { RunVolume } from '../backup/off-site/manifest.js'
+import type { ManifestVolume } from '../backup/off-site/manifest.js'
 import { openTarget } from '../backup/off-site/open-target.js'
-import type { OpenRun } from '../backup/off-site/read-run.js'
+import type { OpenedBackup } from '../backup/off-site/read-run.js'
+import type { BackupRunInfo } from '../backup/restored-tables.js'
 import { newerDataWarnings, openWithNewer } from './newer-data.js'
 
 /** @param call The public name, for messages. @throws {SkeinError} as `openRun` */
-export async function openSource(call: string, source: RunSource, clock: Clock, open = openWithNewer): Promise<OpenRun> {
+export async function openSource(call: string, source: RunSource, clock: Clock, open = openWithNewer): Promise<OpenedBackup> {
   rejectUnknownOptions(call, source, ['url', 's3', 'passphrase', 'run', 'signal'] satisfies (keyof RunSource)[])
   const { url, s3, ...rest } = source
   return await open(openTarget({ url, ...(s3 && { s3 }) }, clock), rest)
@@ -20,8 +20,8 @@ export async function openSource(call: string, source: RunSource, clock: Clock, 
 
 /** The tar archive that `volumes.import` takes. */
 export function archiveOf(
-  run: OpenRun,
-  volume: RunVolume,
+  run: OpenedBackup,
+  volume: ManifestVolume,
   signal: AbortSignal | undefined,
   onWarning?: (text: string) => void,
 ): AsyncIterable<Uint8Array> {
@@ -33,16 +33,16 @@ export function archiveOf(
 }
 
 /** The name that `volumes.import` takes in the volume's namespace. What a removed namespace has left keeps its full name. */
-export function importedAs({ namespace, name, binding }: RunVolume): string {
+export function importedAs({ namespace, name, binding }: ManifestVolume): string {
   return namespace === undefined ? binding : name
 }
 
-export function skippedBackupWarnings({ name, passedOver }: OpenRun): readonly string[] {
+export function skippedBackupWarnings({ name, passedOver }: OpenedBackup): readonly string[] {
   return passedOver.map((newer) => `the newer backup ${newer.name} is ${newer.state}, so ${name} is restored`)
 }
 
 /** What an operator should know before the run founds a cluster. */
-export function warningsOf(run: OpenRun): readonly string[] {
+export function warningsOf(run: OpenedBackup): readonly string[] {
   const { missing, leftOut, skipped = [] } = run.manifest
   return [
     ...skippedBackupWarnings(run),
@@ -53,7 +53,7 @@ export function warningsOf(run: OpenRun): readonly string[] {
   ]
 }
 
-export function backupRunInfoOf({ name, manifest }: OpenRun, isRehearsal: boolean): BackupRunInfo {
+export function backupRunInfoOf({ name, manifest }: OpenedBackup, isRehearsal: boolean): BackupRunInfo {
   const volumes = manifest.volumes.map(({ binding, nodeName }) => ({ binding, nodeName }))
   const files = (manifest.files ?? []).map(({ stack, namespace, path }) => ({ stack, ...inNamespace(namespace), path }))
   return { run: name, isRehearsal, volumes, files, withoutData: manifest.withoutData }

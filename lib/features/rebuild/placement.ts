@@ -1,6 +1,6 @@
 /** Decides on which node each volume of a rebuild is restored. Pure. */
 
-import { memory } from '../../base/text/size-text.js'
+import { formatMemory } from '../../base/text/size-text.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
 import { absenceOf, unsuitabilityOf } from '../../control/orchestrator/volumes/targets.js'
 import { isLost, oldNodeOf } from '../../model/data/rebuild.js'
@@ -20,7 +20,7 @@ import type { View } from '../../protocol/store/view.js'
 import { bindingsOfPath, tiedTo } from '../../scheduler/index.js'
 
 /** An archive of the run. It also holds the bindings whose paths lie in its directory. */
-export interface Archive {
+export interface BackupArchive {
   readonly binding: string
   /** In the old cluster. */
   readonly nodeName: string
@@ -30,7 +30,7 @@ export interface Archive {
 }
 
 /** What a node's engine has answered. */
-export interface Machine {
+export interface RebuildHost {
   /** The sources of lost bindings under which the node has a volume, or a directory with content. */
   readonly found: readonly string[]
   /** The space for volumes. Undefined if it is not known. */
@@ -40,7 +40,7 @@ export interface Machine {
 /** Lost data that has to go to one node. */
 interface Group {
   readonly names: readonly string[]
-  readonly archives: readonly Archive[]
+  readonly archives: readonly BackupArchive[]
   readonly oldNode: string
   /** The name of the node that has other data of the same tasks. */
   readonly tiedNode: string | undefined
@@ -51,7 +51,7 @@ interface Group {
 /** A node, with the data that has returned to it or is planned for it. */
 interface Site {
   readonly node: Node
-  readonly machine: Machine | undefined
+  readonly machine: RebuildHost | undefined
   readonly planned: Group[]
   readonly sources: string[]
   readonly oldNodes: Set<string>
@@ -60,7 +60,11 @@ interface Site {
 const reasonsMax = 3
 
 /** @param machines By node id. A node whose engine has not answered gets nothing. */
-export function planRebuild(view: View, archives: readonly Archive[], machines: ReadonlyMap<string, Machine>): RebuildPlan {
+export function planRebuild(
+  view: View,
+  archives: readonly BackupArchive[],
+  machines: ReadonlyMap<string, RebuildHost>,
+): RebuildPlan {
   const newSites = () =>
     [...view.nodes()].sort((a, b) => (a.name < b.name ? -1 : 1)).map((node) => siteOf(view, node, archives, machines))
   const [sites, lost] = [newSites(), groupsOf(view, archives)]
@@ -174,7 +178,7 @@ function returnRank(view: View, name: string): number {
   return isPath(name) ? slotOfPath(name) : 1
 }
 
-function siteOf(view: View, node: Node, archives: readonly Archive[], machines: ReadonlyMap<string, Machine>): Site {
+function siteOf(view: View, node: Node, archives: readonly BackupArchive[], machines: ReadonlyMap<string, RebuildHost>): Site {
   const isHere = (name: string): boolean => volumeOwnerOf(view, name)?.node === node.id
   const sources = [...view.volumes()].flatMap(({ name }) => (isHere(name) ? sourceOf(name) : []))
   const oldNodes = new Set(archives.flatMap(({ binding, nodeName }) => (isHere(binding) ? nodeName : [])))
@@ -182,7 +186,7 @@ function siteOf(view: View, node: Node, archives: readonly Archive[], machines: 
 }
 
 /** A slot ties the data that it mounts, including the paths that it only reads. */
-function groupsOf(view: View, archives: readonly Archive[]): readonly Group[] {
+function groupsOf(view: View, archives: readonly BackupArchive[]): readonly Group[] {
   const sets = slotsWithData(view)
     .map((slot) => dataOfTask(view, slot).flatMap(({ name, binds }) => (binds ? name : bindingsOfPath(view, name).slice(0, 1))))
     .filter((set) => set.length > 1)
@@ -225,9 +229,9 @@ function blockerOf(view: View, group: Group, { node, machine, planned, sources }
   if (twin !== undefined)
     return `${node.name} has other data at that path (add a node, or give it up with \`skein volume rm --force ${shellName(twin)}\`)`
   // A directory may lie on any disk, and an interrupted import has taken an unknown part of its space. The import checks those.
-  const isCounted = ({ binding }: Archive) => !isPath(sourceOf(binding)) && !occupantOf(view, node.id, sourceOf(binding))
+  const isCounted = ({ binding }: BackupArchive) => !isPath(sourceOf(binding)) && !occupantOf(view, node.id, sourceOf(binding))
   const lackingBytes = bytesOf([...planned, group], isCounted) - (machine?.freeBytes ?? Number.POSITIVE_INFINITY)
-  if (lackingBytes > 0) return `${node.name} needs ${memory(lackingBytes)} more disk space`
+  if (lackingBytes > 0) return `${node.name} needs ${formatMemory(lackingBytes)} more disk space`
   return unsuitabilityOf(view, [...planned.flatMap((each) => each.names), ...names], node)
 }
 
@@ -253,7 +257,7 @@ function byPreference(view: View, { names, oldNode }: Group) {
       .find(Boolean) ?? 0
 }
 
-function bytesOf(groups: readonly Group[], isCounted: (archive: Archive) => boolean = () => true): number {
+function bytesOf(groups: readonly Group[], isCounted: (archive: BackupArchive) => boolean = () => true): number {
   return groups.flatMap(({ archives }) => archives.filter(isCounted)).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
 }
 

@@ -1,6 +1,6 @@
 /** Restores one project file or directory of a run, if its stack's node lacks it. */
 
-import { type Calls, callsOver } from '../../control/client/calls.js'
+import { type ClientCalls, callsOver } from '../../control/client/calls.js'
 import { callerIn } from '../../control/client/namespaces.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { feedBytesMax } from '../../protocol/contract/data/transfers.js'
@@ -8,7 +8,7 @@ import { framesOf } from '../../runtime/files/mirror/changes.js'
 import { RemoteIndex } from '../../runtime/files/mirror/remote-index.js'
 import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
 import type { SavedFiles } from '../backup/off-site/manifest.js'
-import type { OpenRun } from '../backup/off-site/read-run.js'
+import type { OpenedBackup } from '../backup/off-site/read-run.js'
 
 /** The last piece waits for the node's disk. */
 const stepMs = 600_000
@@ -24,8 +24,8 @@ interface FilesRestore {
 
 /** Resolves with the name of the stack's node, and with whether anything was written there. */
 export async function restoreFiles(
-  calls: Calls,
-  run: OpenRun,
+  calls: ClientCalls,
+  run: OpenedBackup,
   files: SavedFiles,
   { to, isNamed, signal, warn }: FilesRestore,
 ): Promise<{ readonly node: string; readonly isWritten: boolean }> {

@@ -8,8 +8,8 @@ import { listOf } from '../../model/nodes/host-measures.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { ImportCall, VolumeTransfer } from '../../protocol/contract/data/transfers.js'
-import { labelOf, type Manifest, type RunVolume, type SavedFiles } from '../backup/off-site/manifest.js'
-import type { OpenRun } from '../backup/off-site/read-run.js'
+import { type BackupManifest, labelOf, type ManifestVolume, type SavedFiles } from '../backup/off-site/manifest.js'
+import type { OpenedBackup } from '../backup/off-site/read-run.js'
 import { openNewestWith } from './newest-with-volume.js'
 import { archiveOf, importedAs, openSource, skippedBackupWarnings } from './open-source.js'
 import { restoreFiles } from './restore-files.js'
@@ -23,14 +23,14 @@ export async function restoreVolume(
   const { cluster, call, clock, namespace: named } = deps
   const signal = o.signal ?? source.signal
   const namespace = named ?? (await call('access.self', {}, { signal })).key?.namespace ?? defaultNamespace
-  const filesIn = ({ files = [] }: Manifest) => files.filter((each) => namespaceOf(each) === namespace)
+  const filesIn = ({ files = [] }: BackupManifest) => files.filter((each) => namespaceOf(each) === namespace)
   const warn = warnerOf(o, 'backup')
   const wanted = {
     cluster: (await call('status', {}, { signal })).cluster,
-    holdsVolume: (manifest: Manifest) =>
+    holdsVolume: (manifest: BackupManifest) =>
       manifest.volumes.some((each) => namespaceOf(each) === namespace && isNamed(each, name)) ||
       filesIn(manifest).some(({ path }) => path === name),
-    wasDeleted: ({ withoutData, skipped }: Manifest) =>
+    wasDeleted: ({ withoutData, skipped }: BackupManifest) =>
       withoutData
         .map(unscopedData)
         .some(
@@ -58,7 +58,7 @@ export async function restoreVolume(
 }
 
 /** The project files that the volume's stack waits for. They never keep the volume from being restored. */
-async function restoreAwaited(deps: ClientDeps, run: OpenRun, files: SavedFiles, { to, signal, onWarning }: ImportCall) {
+async function restoreAwaited(deps: ClientDeps, run: OpenedBackup, files: SavedFiles, { to, signal, onWarning }: ImportCall) {
   try {
     await restoreFiles(deps, run, files, { to, isNamed: false, signal, warn: warnerOf({ onWarning }, 'files') })
   } catch (error) {
@@ -71,7 +71,7 @@ async function restoreAwaited(deps: ClientDeps, run: OpenRun, files: SavedFiles,
 }
 
 /** No transfer is recorded for project files, so the result only describes what was done. */
-async function restorePath(deps: ClientDeps, run: OpenRun, files: SavedFiles, o: ImportCall): Promise<VolumeTransfer> {
+async function restorePath(deps: ClientDeps, run: OpenedBackup, files: SavedFiles, o: ImportCall): Promise<VolumeTransfer> {
   const [{ path, archive }, startedAt] = [files, new Date(deps.clock.wallMs())]
   skippedBackupWarnings(run).forEach(warnerOf(o, 'backup'))
   const { node, isWritten } = await restoreFiles(deps, run, files, {
@@ -91,10 +91,10 @@ async function restorePath(deps: ClientDeps, run: OpenRun, files: SavedFiles, o:
 
 /** The named entry, and the entry whose archive holds its data. Pure. */
 export function findVolume(
-  { run, volumes, missing, skipped }: Pick<Manifest, 'run' | 'volumes' | 'missing' | 'skipped'>,
+  { run, volumes, missing, skipped }: Pick<BackupManifest, 'run' | 'volumes' | 'missing' | 'skipped'>,
   namespace: string,
   name: string,
-): readonly [RunVolume, RunVolume] {
+): readonly [ManifestVolume, ManifestVolume] {
   const own = volumes.filter((each) => namespaceOf(each) === namespace)
   const [volume, ...others] = own.filter((each) => isNamed(each, name))
   if (volume === undefined) {
@@ -115,6 +115,6 @@ export function findVolume(
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume', reason: 'not-applicable' })
 }
 
-function isNamed(volume: RunVolume, name: string): boolean {
+function isNamed(volume: ManifestVolume, name: string): boolean {
   return importedAs(volume) === name || isCalled(volume.binding, name)
 }

@@ -14,7 +14,7 @@ import type {
   StackPlacement,
   VolumePlacement,
 } from '../../protocol/contract/data/rebuild.js'
-import type { OpenRun } from '../backup/off-site/read-run.js'
+import type { OpenedBackup } from '../backup/off-site/read-run.js'
 import { archiveOf, importedAs, openSource } from './open-source.js'
 import { restoreFiles } from './restore-files.js'
 
@@ -34,7 +34,7 @@ interface Failure {
 interface Step {
   readonly volume: VolumePlacement
   /** Resolves with whether data has returned. */
-  restore(flow: Workflow<RebuildEvent>, run: OpenRun, volume: VolumePlacement): Promise<boolean>
+  restore(flow: Workflow<RebuildEvent>, run: OpenedBackup, volume: VolumePlacement): Promise<boolean>
 }
 
 export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions): Promise<readonly VolumePlacement[]> {
@@ -132,7 +132,7 @@ function stepsOf({ files, ...stack }: StackPlacement): readonly Step[] {
   return files.map((path) => ({ volume: { ...stack, name: path }, restore }))
 }
 
-async function importVolume(flow: Workflow<RebuildEvent>, run: OpenRun, volume: VolumePlacement): Promise<boolean> {
+async function importVolume(flow: Workflow<RebuildEvent>, run: OpenedBackup, volume: VolumePlacement): Promise<boolean> {
   const { name, to, isShared } = volume
   const { signal, onWarning } = flow.call
   const { volumes } = flow.cluster.namespace(namespaceOf(volume))

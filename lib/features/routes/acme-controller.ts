@@ -8,9 +8,9 @@ import {
   type ControllerDeps,
   type ControllerLoop,
   controllerLoop,
-  type Next,
+  type NextRound,
 } from '../../control/manager/controllers/controller.js'
-import { listProblems, type Proxies } from '../../control/manager/proxies.js'
+import { listProblems, type NodeProxies } from '../../control/manager/proxies.js'
 import { type AcmeOptions, acmeSecretName, isWildcard } from '../../model/traffic/http-route.js'
 import type { Op } from '../../protocol/store/command.js'
 import { isRehearsal } from '../../protocol/store/resources/cluster/rebuild.js'
@@ -22,13 +22,13 @@ import { newKey, type OrderDeps, orderCertificate } from './acme-order.js'
 import { pauseAfter, retryAfterMs } from './acme-retry.js'
 import { readValidity, renewalMs } from './certificates.js'
 import { challengeRecord, type DnsRecord, runDnsCommand } from './dns-command.js'
-import { OrderBudget } from './order-budget.js'
+import { AcmeOrderBudget } from './order-budget.js'
 
 export interface AcmeDeps extends ControllerDeps {
   readonly acme?: AcmeOptions | undefined
   /** This manager's id. */
   readonly node: string
-  readonly proxies: Proxies
+  readonly proxies: NodeProxies
   readonly random: Random
   seal(id: string, data: Uint8Array): Uint8Array
   open(id: string): Uint8Array | undefined
@@ -68,7 +68,7 @@ export class AcmeController {
   /** The hosts whose certificate's authority this leader has checked. */
   readonly #checked = new Set<string>()
   #ordering: string | undefined
-  readonly #budget = new OrderBudget()
+  readonly #budget = new AcmeOrderBudget()
 
   constructor(deps: AcmeDeps) {
     this.#deps = deps
@@ -107,7 +107,7 @@ export class AcmeController {
     return undefined
   }
 
-  async #round(): Promise<Next> {
+  async #round(): Promise<NextRound> {
     const { clock, store } = this.#deps
     if (isRehearsal(store.view())) return undefined
     await this.loop.submit(this.#interimEnds())

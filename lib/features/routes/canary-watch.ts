@@ -2,12 +2,12 @@ import { abortable } from '../../base/async/abort.js'
 import {
   type ControllerDeps,
   type ControllerLoop,
+  type ControllerRound,
   controllerLoop,
-  type Next,
-  type Round,
+  type NextRound,
 } from '../../control/manager/controllers/controller.js'
-import type { Proxies } from '../../control/manager/proxies.js'
-import type { Traffic } from '../../control/orchestrator/index.js'
+import type { NodeProxies } from '../../control/manager/proxies.js'
+import type { CanaryTraffic } from '../../control/orchestrator/index.js'
 import type { Service } from '../../model/spec/service.js'
 import {
   type CanaryReport,
@@ -23,13 +23,13 @@ import type { Store } from '../../protocol/store/store.js'
 
 interface CanaryWatchDeps extends ControllerDeps {
   readonly store: ControllerDeps['store'] & Pick<Store, 'time'>
-  readonly proxies: Pick<Proxies, 'callAll'>
+  readonly proxies: Pick<NodeProxies, 'callAll'>
   /** Called after each round whose counts may end a canary. */
   replan(): void
 }
 
 interface Counted {
-  readonly traffic: Traffic
+  readonly traffic: CanaryTraffic
   /** The last report of each proxy, also of those that have ended since. */
   readonly reports: ReadonlyMap<string, CanaryReport>
 }
@@ -53,11 +53,11 @@ export class CanaryWatch {
     })
   }
 
-  trafficOf(service: string): Traffic | undefined {
+  trafficOf(service: string): CanaryTraffic | undefined {
     return this.#counted.get(service)?.traffic
   }
 
-  async #round({ view, signal }: Round): Promise<Next> {
+  async #round({ view, signal }: ControllerRound): Promise<NextRound> {
     const services = [...view.services()].filter(isCounted)
     this.#counted = services.length === 0 ? new Map() : await abortable(this.#count(services), signal, 'canaries')
     if (services.some((service) => isDecisive(service, this.trafficOf(service.id)))) this.#deps.replan()
@@ -93,7 +93,7 @@ function isCounted(service: Service): boolean {
 }
 
 /** A manual canary may wait for weeks, and must not make the leader plan every second. */
-function isDecisive(service: Service, traffic: Traffic | undefined): boolean {
+function isDecisive(service: Service, traffic: CanaryTraffic | undefined): boolean {
   const canary = openCanaryOf(service)
   if (canary === undefined || traffic === undefined) return false
   const atMs = promotionAtMs(service, canary) ?? Number.POSITIVE_INFINITY

@@ -2,18 +2,18 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
-import { type Calls, waiting } from '../../control/client/calls.js'
+import { type ClientCalls, waitingCallOptions } from '../../control/client/calls.js'
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { Certificates } from '../../protocol/contract/routes.js'
 
 const pollMs = 500
 
-export function certificatesOver({ call, clock }: Calls): Certificates {
+export function certificatesOver({ call, clock }: ClientCalls): Certificates {
   return {
     list: (o) => call('certificates.list', {}, o),
     async renew(host, o) {
       const untilMs = clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY)
-      const before = await call('certificates.renew', { host }, o, waiting)
+      const before = await call('certificates.renew', { host }, o, waitingCallOptions)
       if (o?.wait !== true) return before
       const failed = (reason: string) =>
         new SkeinError('ERR_SKEIN_PRECONDITION', reason, { what: 'certificate', reason: 'certificate-failed' })

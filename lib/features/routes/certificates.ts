@@ -51,17 +51,17 @@ export function certificateFault(pem: string, host: string, wallMs: number): str
   return fromMs > wallMs ? `is not valid before ${new Date(fromMs).toISOString()}` : undefined
 }
 
-export interface Validity {
+export interface CertificateValidity {
   readonly fromMs: number
   readonly toMs: number
 }
 
-export function validityOf(pem: string): Validity {
+export function validityOf(pem: string): CertificateValidity {
   const { validFrom, validTo } = new X509Certificate(pem)
   return { fromMs: Date.parse(validFrom), toMs: Date.parse(validTo) }
 }
 
-export function readValidity(pem = ''): Validity | undefined {
+export function readValidity(pem = ''): CertificateValidity | undefined {
   try {
     return validityOf(pem)
   } catch {

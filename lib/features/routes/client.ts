@@ -1,11 +1,11 @@
 /** The public `certificates` and `why`. */
 
-import type { Calls } from '../../control/client/calls.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import { targetOf } from '../../model/traffic/url-target.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { certificatesOver } from './certificate-calls.js'
 
-export function routesClient(calls: Calls): Pick<Cluster, 'certificates' | 'why'> {
+export function routesClient(calls: ClientCalls): Pick<Cluster, 'certificates' | 'why'> {
   const { call, clock } = calls
   return {
     certificates: certificatesOver(calls),

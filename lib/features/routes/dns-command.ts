@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
-import { real } from '../../base/timers.js'
+import { realTimers } from '../../base/timers.js'
 
 export interface DnsRecord {
   /** Fully qualified, with the final dot. */
@@ -60,7 +60,7 @@ export async function runDnsCommand(action: 'present' | 'cleanup', record: DnsRe
   const ending = await new Promise<string | undefined>((resolve) => {
     child.on('error', ({ code }: NodeJS.ErrnoException) => resolve(`could not be started (${code})`))
     child.on('exit', (code, name) =>
-      real.setImmediate(resolve, code === 0 ? undefined : `exited with ${name ?? `exit code ${code}`}`),
+      realTimers.setImmediate(resolve, code === 0 ? undefined : `exited with ${name ?? `exit code ${code}`}`),
     )
   })
   cancel()

@@ -3,7 +3,7 @@
 /** The period of Let's Encrypt's limit on new orders. */
 const orderWindowMs = 3 * 3_600_000
 
-export class OrderBudget {
+export class AcmeOrderBudget {
   /** The times of each namespace's latest orders, oldest first. */
   readonly #orders = new Map<string, readonly number[]>()
 

@@ -1,7 +1,7 @@
 /** Finds the certificates of routes that fail or expire. Pure. */
 
-import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { closed, headOf, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
+import { closedBecause, headOf, type ProblemOutcome, recovered, unknownBecause } from '../../control/manager/problem-outcome.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { renewalMs } from './certificates.js'
 import { endOfUntrustedProxy, findUntrustedProxies } from './proxy-problems.js'
@@ -12,7 +12,7 @@ export const routeProblems = {
   endings: { certificate: endOfCertificate, switch: endOfSwitch, proxy: endOfUntrustedProxy },
 }
 
-function* findCertificates({ view, certificates }: ProblemContext): Generator<Found> {
+function* findCertificates({ view, certificates }: ProblemContext): Generator<FoundProblem> {
   for (const certificate of certificates) {
     const { host, source, state, notAfter, problem: detail } = certificate
     if (detail === undefined) continue
@@ -36,8 +36,8 @@ function* findCertificates({ view, certificates }: ProblemContext): Generator<Fo
 function endOfCertificate({ certificates, wallMs }: ProblemContext, subject: string): ProblemOutcome {
   const [, host] = headOf(subject)
   const certificate = certificates.find((each) => each.host === host)
-  if (certificate === undefined) return closed('no route uses it any more')
+  if (certificate === undefined) return closedBecause('no route uses it any more')
   const { state, source, pem } = certificate
   if (state === 'valid' && (source === 'secret' || renewalMs(pem) > wallMs)) return recovered
-  return unknown('no new certificate has arrived')
+  return unknownBecause('no new certificate has arrived')
 }

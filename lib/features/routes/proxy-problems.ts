@@ -1,12 +1,12 @@
 /** Lists the services whose address rules see a load balancer in place of their clients. Pure. */
 
-import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { closed, type ProblemOutcome } from '../../control/manager/problem-outcome.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
+import { closedBecause, type ProblemOutcome } from '../../control/manager/problem-outcome.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
 import { treatsProxyAsClient } from '../../model/traffic/untrusted-proxy.js'
 
 /** Only the cluster's admin can trust a proxy, so the problem belongs to no namespace. */
-export function* findUntrustedProxies({ view, load }: ProblemContext): Generator<Found> {
+export function* findUntrustedProxies({ view, load }: ProblemContext): Generator<FoundProblem> {
   const listed = new Set<string>()
   for (const node of view.nodes())
     for (const { service: id, address } of load(node.id)?.untrustedProxies ?? []) {
@@ -27,5 +27,5 @@ export function* findUntrustedProxies({ view, load }: ProblemContext): Generator
 }
 
 export function endOfUntrustedProxy(): ProblemOutcome {
-  return closed('no node reports such requests any more')
+  return closedBecause('no node reports such requests any more')
 }

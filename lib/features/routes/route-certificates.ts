@@ -3,7 +3,7 @@
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import { allRoutes, pemOf } from '../../protocol/store/resources/service/http-routes.js'
-import { type CertificateDeps, readValidity, type Validity } from './certificates.js'
+import { type CertificateDeps, type CertificateValidity, readValidity } from './certificates.js'
 
 /** Somebody has to renew a certificate from a secret, which may take days. */
 const secretWarningMs = 14 * 86_400_000
@@ -44,7 +44,7 @@ export function evaluateRouteCertificates(
 
 interface CertificateInfo {
   readonly source: RouteCertificate['source']
-  readonly validity: Validity | undefined
+  readonly validity: CertificateValidity | undefined
   readonly failure: string | undefined
 }
 

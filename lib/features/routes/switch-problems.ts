@@ -1,7 +1,7 @@
 /** Lists the routes, ports and certificates that are not served as their specs declare. Pure. */
 
-import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
-import { closed, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
+import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
+import { closedBecause, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import {
   addressesBesides,
@@ -13,7 +13,7 @@ import {
 /** Most switches take a few seconds, and should raise no alert. */
 const graceMs = 30_000
 
-export function* findSwitches({ view }: ProblemContext): Generator<Found> {
+export function* findSwitches({ view }: ProblemContext): Generator<FoundProblem> {
   for (const service of view.services()) {
     const { id, spec, served, namespace } = service
     if (served === undefined) continue
@@ -22,7 +22,7 @@ export function* findSwitches({ view }: ProblemContext): Generator<Found> {
     const unwanted = ownedAddresses(view, service).filter(
       (own) => own.state === 'held' && !addressesBesides(view, id).some((other) => clash(own, other)),
     )
-    const detail = joined(
+    const detail = joinNonEmpty(
       ...pending.map(
         ({ address, owner }) => `${address} stays with ${owner.namespace === namespace ? owner.spec.name : 'another service'}`,
       ),
@@ -54,5 +54,5 @@ export function* findSwitches({ view }: ProblemContext): Generator<Found> {
 }
 
 export function endOfSwitch({ view }: ProblemContext, id: string): ProblemOutcome {
-  return view.service(id) === undefined ? closed('the service was removed') : recovered
+  return view.service(id) === undefined ? closedBecause('the service was removed') : recovered
 }

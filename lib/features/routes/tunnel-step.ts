@@ -1,6 +1,6 @@
 /** The step of `skein why` between the node that takes a request and the node of its task. */
 
-import type { NodeProxyResponse, Proxies } from '../../control/manager/proxies.js'
+import type { NodeProxies, NodeProxyResponse } from '../../control/manager/proxies.js'
 import { nodeLevelOf } from '../../model/level.js'
 import { dialLevel, dialRemedy } from '../../model/nodes/dials.js'
 import { listOf } from '../../model/nodes/host-measures.js'
@@ -10,7 +10,7 @@ import type { TaskPort } from '../../model/traffic/port.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
 
 export interface TunnelDeps {
-  readonly proxies: Pick<Proxies, 'call'>
+  readonly proxies: Pick<NodeProxies, 'call'>
   /** True if a dial of the node has failed. */
   isUndiallable(node: string): boolean
   load(node: string): Load | undefined

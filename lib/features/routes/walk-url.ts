@@ -1,7 +1,7 @@
 /** `skein why URL`: checks each step of a request's path. It goes on past a broken step where the next one can be evaluated. */
 
 import { presentMode } from '../../control/manager/api/present/present-mode.js'
-import { listProblems, type NodeProxyResponse, type Proxies } from '../../control/manager/proxies.js'
+import { listProblems, type NodeProxies, type NodeProxyResponse } from '../../control/manager/proxies.js'
 import { unreadyTasksOf } from '../../control/orchestrator/index.js'
 import { type LegacyPathStepReason, legacyPathStepText, withoutPublisher } from '../../model/legacy-text/path-step.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
@@ -33,7 +33,7 @@ import { type TunnelDeps, tunnelSteps } from './tunnel-step.js'
 export interface WalkDeps extends CertificateDeps, TunnelDeps {
   /** Routes, ports and services that the caller may not see count as missing. */
   readonly visibility: Visibility
-  readonly proxies: Pick<Proxies, 'call' | 'callAll'>
+  readonly proxies: Pick<NodeProxies, 'call' | 'callAll'>
   /** Waking a service is a write, so it needs a leader. */
   readonly hasLeader: boolean
   acmeFailure(host: string): string | undefined

@@ -6,7 +6,7 @@ import { pathStepReasonOf } from '../../model/legacy-text/path-step.js'
 import type { PathStepReason } from '../../model/reasons/path-step.js'
 import type { PathStep, UrlWhy } from '../../protocol/contract/routes.js'
 
-export interface Attempt {
+export interface ConnectAttempt {
   readonly address: string
   /** `own`: the address is this machine's, so no firewall was passed. `untried`: this machine has no route, or no time was left. */
   readonly outcome: 'open' | 'own' | 'refused' | 'silent' | 'untried'
@@ -29,7 +29,7 @@ export async function withConnection(
   result: UrlWhy,
   addresses: readonly string[],
   port: number,
-  attempt: (address: string) => Promise<Attempt>,
+  attempt: (address: string) => Promise<ConnectAttempt>,
 ): Promise<UrlWhy> {
   const [name, listener, route, task] = result.steps
   if (addresses.length === 0 || listener?.step !== 'listening node' || listener.state === 'broken') return result
@@ -45,7 +45,12 @@ export async function withConnection(
 }
 
 /** Sends nothing. Never rejects. */
-export async function tryConnection(address: string, port: number, leftMs: number, signal?: AbortSignal): Promise<Attempt> {
+export async function tryConnection(
+  address: string,
+  port: number,
+  leftMs: number,
+  signal?: AbortSignal,
+): Promise<ConnectAttempt> {
   const socket = connect({ host: address, port, timeout: Math.max(1, Math.min(connectMs, leftMs)) })
   socket.on('timeout', () =>
     socket.destroy(Object.assign(new Error('no response'), leftMs >= connectMs && { code: 'ETIMEDOUT' })),
@@ -67,8 +72,8 @@ function codeOf(step: PathStep | undefined): PathStepReason['code'] | undefined 
   return step && (step.reason ?? pathStepReasonOf(step.text))?.code
 }
 
-function evaluate(attempts: readonly Attempt[], port: number, owner: 'node' | 'other'): Omit<PathStep, 'step'> {
-  const at = (...outcomes: readonly Attempt['outcome'][]): string =>
+function evaluate(attempts: readonly ConnectAttempt[], port: number, owner: 'node' | 'other'): Omit<PathStep, 'step'> {
+  const at = (...outcomes: readonly ConnectAttempt['outcome'][]): string =>
     attempts.flatMap(({ address, outcome }) => (outcomes.includes(outcome) ? address : [])).join(', ')
   const closed = at('refused', 'silent')
   if (closed !== '') {

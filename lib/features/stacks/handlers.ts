@@ -7,7 +7,7 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
 import { forecastOf } from '../../control/manager/api/present/end-state.js'
-import { callerName, type Writer } from '../../control/manager/api/writer.js'
+import { type CommandWriter, callerName } from '../../control/manager/api/writer.js'
 import { clipped } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
 import { isScheduled, migrationStepsLevel } from '../../model/spec/migration.js'
@@ -42,7 +42,10 @@ import { evaluateExistingServices, evaluateRelease, finalReleaseResult, haveSucc
 /** How often a deploy that waits for another checks again. Most deploys write for less than a second. */
 const claimPollMs = 50
 
-export function releaseHandlers({ store, clock }: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof releaseMethods> {
+export function releaseHandlers(
+  { store, clock }: ControlDeps,
+  { submit, once }: CommandWriter,
+): Handlers<keyof typeof releaseMethods> {
   const view = () => store.view()
   const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
   /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_NOT_FOUND */

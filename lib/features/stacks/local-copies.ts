@@ -8,7 +8,7 @@ import { modeLabels } from '../../model/stacks/stack-mode.js'
 import { stackConstraintOf } from '../../model/stacks/stack-node.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import { readHosts } from './deploy/read-site.js'
-import { bindsOf, recordedHostOf } from './mode/site.js'
+import { bindsOf, recordedHostOf } from './mode/context.js'
 
 export async function warnOfLocalCopies(flow: Workflow, stack: string, services: readonly Service[]): Promise<void> {
   const paths = services.flatMap(({ spec }) => {

@@ -3,7 +3,7 @@
 import { setMaxListeners } from 'node:events'
 import { anySignal } from '../../base/async/any-signal.js'
 import { Channel } from '../../base/async/channel.js'
-import { limited } from '../../base/async/limited.js'
+import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
@@ -42,7 +42,7 @@ export async function* stackLogs(deps: LogDeps, stack: string, o: StackLogOption
   const names = refs && membersNamed(stack, refs, known)
   const chosen = (services: readonly Service[]) => services.filter(({ name }) => names?.includes(name) ?? true)
   if (o.follow) return yield* follow(deps, async (signal) => chosen(await list(signal)), options)
-  const limit = limited(readsAtOnceMax)
+  const limit = limitConcurrency(readsAtOnceMax)
   const sources = chosen(all).flatMap((service) => [preDeployLines(deps, service, options), linesOf(deps, service, options)])
   const lines = (await Promise.all(sources.map((source) => limit(() => gathered(source))))).flat()
   yield* lines.filter(({ notice }) => notice === undefined).sort((a, b) => a.at.getTime() - b.at.getTime())

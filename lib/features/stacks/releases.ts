@@ -1,14 +1,14 @@
 /** The calls about releases that `cluster.stacks` is made of. They are not public themselves. */
 import { createHash } from 'node:crypto'
 import { isSkeinError } from '../../base/errors.js'
-import type { Calls } from '../../control/client/calls.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import type { Workflow } from '../../control/client/workflow.js'
 import { submissionLevel } from '../../model/stacks/release-run.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { Params } from '../../protocol/contract/control.js'
 
-export function releasesOver({ call }: Calls) {
+export function releasesOver({ call }: ClientCalls) {
   return {
     history: (stack: string, o?: Call) => call('stacks.history', { stack }, o),
     target: (params: Params<'releases.target'>, o: Call) => call('releases.target', params, o, { name: 'stacks.rollback' }),

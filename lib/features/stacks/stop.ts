@@ -1,7 +1,7 @@
 /** `stacks.stop`, `stacks.start` and `stacks.restart`. */
 
 import type { ClientDeps } from '../../control/client/calls.js'
-import { type ChangeKind, goalAfter } from '../../control/client/follow/goals.js'
+import { goalAfter, type ServiceChangeKind } from '../../control/client/follow/goals.js'
 import { isUnconfirmedStop } from '../../control/client/follow/stop-wait.js'
 import { followAll, throwGravest } from '../../control/client/waiting/goals.js'
 import { ServiceOutcomes } from '../../control/client/waiting/service-outcomes.js'
@@ -149,7 +149,7 @@ function inStartOrder(services: readonly Service[]): readonly Service[] {
 async function awaitServices(
   flow: Workflow<ServiceWaitEvent>,
   written: readonly Service[],
-  kindOf: (service: Service) => ChangeKind | undefined,
+  kindOf: (service: Service) => ServiceChangeKind | undefined,
 ): Promise<readonly Service[]> {
   const outcomes = new ServiceOutcomes(flow)
   for (const service of written) outcomes.add(service)

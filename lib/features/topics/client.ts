@@ -8,12 +8,12 @@ import { messageBytesMax } from '../../model/apps/topic.js'
 import type { SubscribeOptions, Subscription, Topics } from '../../protocol/contract/apps/topics.js'
 import { topicSchema } from '../../protocol/contract/apps/topics.js'
 import { headOf, invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
-import { Receiver } from './receiver.js'
-import { Sender } from './sender.js'
+import { TopicReceiver } from './receiver.js'
+import { TopicSender } from './sender.js'
 
 export function topicsClient({ caller, clock, busy = new Set() }: Pick<ClientDeps, 'caller' | 'clock' | 'busy'>): Topics {
-  const receiver = new Receiver(caller, clock)
-  const sender = new Sender(caller, clock, busy, () => receiver.subscribed())
+  const receiver = new TopicReceiver(caller, clock)
+  const sender = new TopicSender(caller, clock, busy, () => receiver.subscribed())
   return {
     broadcast: async (topic, message, o) =>
       await sender.send(checked('broadcast', topic), encoded(topic, message), headOf('broadcast', o)),

@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { fairCap } from '../../base/fair-cap.js'
-import { scan } from '../../base/wire/scan.js'
+import { scanMessagePack } from '../../base/wire/scan.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import type { LabelledBacklog } from '../../model/apps/backlog-pages.js'
@@ -23,7 +23,7 @@ import { levelReached } from '../../protocol/store/level-reached.js'
 import { findNamespace } from '../../protocol/store/resources/namespace/queries.js'
 import { quotaOf } from '../../protocol/store/resources/namespace/quotas.js'
 import type { Store } from '../../protocol/store/store.js'
-import type { Backlogs, Handover } from './handover.js'
+import type { BacklogHandover, Backlogs } from './handover.js'
 
 interface TopicDeps extends Pick<ControlDeps, 'clock' | 'term'> {
   readonly store: Pick<Store, 'view' | 'onWrite' | 'onChange'>
@@ -31,7 +31,7 @@ interface TopicDeps extends Pick<ControlDeps, 'clock' | 'term'> {
 
 export function topicHandlers(
   deps: TopicDeps,
-  relays: Pick<Handover<Relays>, 'ready' | 'page'>,
+  relays: Pick<BacklogHandover<TopicRelays>, 'ready' | 'page'>,
 ): Handlers<keyof typeof topicMethods> {
   return {
     'topics.send': async (params, { namespace, deadlineMs }) => {
@@ -59,7 +59,7 @@ interface RelayLabel {
 }
 
 /** The relays of one term, one for each namespace that has used a topic. */
-export class Relays implements Backlogs<RelayLabel, RelayedMessage> {
+export class TopicRelays implements Backlogs<RelayLabel, RelayedMessage> {
   readonly #deps: TopicDeps
   readonly #term: number
   #ofDefault: TopicRelay | undefined
@@ -175,7 +175,7 @@ class TopicRelay {
 
   send({ sender, messages }: Params<'topics.send'>): null {
     // A message that does not decode would end the loop of every subscriber.
-    if (messages.some(({ data }) => scan(data) !== undefined))
+    if (messages.some(({ data }) => scanMessagePack(data) !== undefined))
       throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'topics.send: a message does not decode', { path: 'messages' })
     const topics = [...new Set(messages.map(({ topic }) => topic))]
     // Wake first, so that each poll continues from the position before these messages.

@@ -40,7 +40,7 @@ const fetchMs = 2_000
 const keepMs = 3_000
 const checkEveryMs = 5
 
-export class Handover<State extends Backlogs> {
+export class BacklogHandover<State extends Backlogs> {
   readonly #deps: FeatureDeps
   readonly #method: HandoverMethod
   readonly #create: (term: number) => State

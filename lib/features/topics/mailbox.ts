@@ -1,5 +1,5 @@
 import { deferred } from '../../base/async/deferred.js'
-import { notify } from '../../base/user-code.js'
+import { notifyListener } from '../../base/user-code.js'
 import { decode } from '../../base/wire/codec.js'
 import { messageBytesMax, type RelayedMessage, type TopicPosition } from '../../model/apps/topic.js'
 import { Backlog } from '../../model/apps/topic-backlog.js'
@@ -79,7 +79,7 @@ export class Mailbox implements Subscription {
         const hasOverflowed = this.#unread.gone > read
         const item = this.#unread.shift()
         read = this.#unread.gone
-        if (hasOverflowed || item === gap) notify('onGap', this.#options.onGap)
+        if (hasOverflowed || item === gap) notifyListener('onGap', this.#options.onGap)
         if (item === undefined) {
           this.#arrival = deferred()
           await this.#arrival.promise

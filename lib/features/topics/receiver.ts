@@ -21,7 +21,7 @@ const retryMs = 200
 const sendersMax = 20_000
 
 /** Fetches the messages for all subscriptions of a process with one long poll, which runs only while there are subscriptions. */
-export class Receiver {
+export class TopicReceiver {
   readonly #caller: ControlCaller
   readonly #clock: Clock
   readonly #byTopic = new Map<string, Set<Mailbox>>()

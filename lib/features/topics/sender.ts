@@ -17,7 +17,7 @@ interface Unsent extends SentMessage {
 }
 
 /** Sends a process's messages to the leader. Only one batch is under way at a time, so retries cannot reorder messages. */
-export class Sender {
+export class TopicSender {
   readonly #caller: ControlCaller
   readonly #clock: Clock
   readonly #subscribed: () => Promise<unknown>

@@ -1,6 +1,6 @@
 /** The RPC methods for usage. */
 
-import { limited } from '../../base/async/limited.js'
+import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { SkeinError } from '../../base/errors.js'
 import { read } from '../../base/wire/decode.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
@@ -19,7 +19,7 @@ import { findNode, findService } from '../../protocol/store/index.js'
 import { managersOf, taskName } from '../../protocol/store/queries.js'
 import { within } from '../../protocol/store/within.js'
 import { stepMs } from './hour.js'
-import { hostUsageOf, isProxied, liveUsageOf, ownerOf, rounded, trafficMetricsOf } from './metrics.js'
+import { hostUsageOf, isProxied, liveUsageOf, ownerOf, roundStats, trafficMetricsOf } from './metrics.js'
 import type { HourEntry, UsageWatch } from './usage-watch.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'load' | 'node' | 'clock'> & { readonly usage: UsageWatch }
@@ -54,7 +54,7 @@ function servicesOf({ store, usage }: Deps, context: CallContext): readonly Serv
     const isKnown = sums.traffic !== noTraffic || (sums.unreportedNodes === 0 && isProxied(view, service))
     let tasks = 0
     for (const [node, count] of view.runningOfService(service.id)) if (!isNodeAway(view.node(node))) tasks += count
-    return rounded({
+    return roundStats({
       id: service.id,
       name: service.spec.name,
       ...inNamespace(service.namespace),
@@ -74,7 +74,7 @@ function nodesOf(deps: Deps, { principal }: CallContext): readonly NodeUsage[] {
   for (const { node, service, row } of deps.usage.rows()) if (counts(service)) sums.set(node, addRows(sums.get(node) ?? {}, row))
   return [...view.nodes()].sort(byName).map((node) => {
     const [sum = {}, resources] = [sums.get(node.id), node.description?.resources]
-    return rounded({
+    return roundStats({
       id: node.id,
       name: node.name,
       tasks: reservationsOf(view, node.id, counts).tasks,
@@ -117,7 +117,7 @@ async function tasksOf(deps: Deps, filter: { service?: string; node?: string }, 
   const present = ({ names, isCounted }: (typeof items)[number]): TaskUsage => {
     const { cpus, memoryBytes, metric, metricFault } = own.get(`${names.node} ${names.id}`) ?? {}
     const passed = traffic.get(names.id) ?? (isCounted && unreported.length === 0 ? noTraffic : undefined)
-    return rounded({ ...names, ...known({ cpus, memoryBytes, metric, metricFault }), ...trafficMetricsOf(passed) })
+    return roundStats({ ...names, ...known({ cpus, memoryBytes, metric, metricFault }), ...trafficMetricsOf(passed) })
   }
   return {
     items: items.map(present).sort(byTaskName),
@@ -137,7 +137,7 @@ async function queryNodes(
   const passing = usage.rows().filter(({ service, row }) => row.traffic !== undefined && services.has(service))
   for (const { node, service } of [...tasks.map(({ names }) => names), ...passing])
     if (store.view().node(node)?.state !== 'down') targets.set(node, (targets.get(node) ?? new Set<string>()).add(service))
-  const [limit, endMs] = [limited(nodesAtOnce), clock.now() + responseTimeoutMs]
+  const [limit, endMs] = [limitConcurrency(nodesAtOnce), clock.now() + responseTimeoutMs]
   const queryNode = (node: string, ids: ReadonlySet<string>) =>
     usage.call(node, { type: 'tasks', services: [...ids] }, Math.max(1, endMs - clock.now()), (response) =>
       read(readTaskUsageRows, response),

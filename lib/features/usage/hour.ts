@@ -10,7 +10,7 @@ export const stepMs = 10_000
 export const stepsRetained = 360
 
 /** One metric takes 1,440 bytes, from its first value on. */
-export class Series {
+export class TimeSeries {
   /** The step whose values each slot holds. Steps count from 1970. */
   readonly #steps = new Uint32Array(stepsRetained)
   /** NaN stands for an absent value. */
@@ -35,7 +35,7 @@ export class Series {
 
 /** Series by id. At the limit, further ids get no series until others are dropped. */
 export class SeriesTable {
-  readonly #series = new Map<string, Series>()
+  readonly #series = new Map<string, TimeSeries>()
   readonly #sizeMax: number
 
   constructor(sizeMax: number) {
@@ -43,11 +43,11 @@ export class SeriesTable {
   }
 
   set(id: string, step: number, metrics: StepMetrics): void {
-    if (!this.#series.has(id) && this.#series.size < this.#sizeMax) this.#series.set(id, new Series())
+    if (!this.#series.has(id) && this.#series.size < this.#sizeMax) this.#series.set(id, new TimeSeries())
     this.#series.get(id)?.set(step, metrics)
   }
 
-  get(id: string): Series | undefined {
+  get(id: string): TimeSeries | undefined {
     return this.#series.get(id)
   }
 

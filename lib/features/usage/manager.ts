@@ -1,14 +1,14 @@
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { usageHandlers } from './handlers.js'
-import { Restarts } from './restarts.js'
+import { RestartCounter } from './restarts.js'
 import { type UsageSources, UsageWatch } from './usage-watch.js'
 
 /** The metrics of services and nodes. Every manager follows them. */
 export function usageManager(deps: FeatureDeps & { readonly usageSources?: UsageSources }) {
   const { store } = deps
   const usage = new UsageWatch({ ...deps, usage: deps.usageSources, view: () => store.view() })
-  const restarts = new Restarts()
+  const restarts = new RestartCounter()
   return managerFeature({
     handlers: usageHandlers({ ...deps, usage }),
     offers: { usage, restarts },

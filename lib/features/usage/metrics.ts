@@ -36,7 +36,7 @@ export function isProxied(view: View, { id, specVersion }: Service): boolean {
 }
 
 /** Four digits, because sums of rates and 32-bit numbers have noise in the others. Whole numbers stay as they are. */
-export function rounded<T extends object>(metrics: T): T {
+export function roundStats<T extends object>(metrics: T): T {
   const round = (value: unknown): unknown =>
     typeof value !== 'number' ? value : Math.abs(value) >= 1_000 ? Math.round(value) : Number(value.toPrecision(4))
   return Object.fromEntries(Object.entries(metrics).map(([name, value]) => [name, round(value)])) as T

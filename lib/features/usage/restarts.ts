@@ -6,7 +6,7 @@ import type { Change } from '../../protocol/store/watch/changes.js'
 /** A task that was stopped, by an update, a drain or a smaller count, is `shutdown`. */
 const ownEnds: ReadonlySet<TaskState> = new Set(['complete', 'failed', 'rejected'])
 
-export class Restarts {
+export class RestartCounter {
   readonly #counts = new Map<string, number>()
 
   /** A restart is a new task that follows a task of the same version which has ended by itself. */

@@ -10,14 +10,14 @@ export interface FreshRow {
 }
 
 /** Metrics multiplied by the milliseconds for which they held. */
-export interface Integral {
+export interface UsageIntegral {
   cpus?: number | undefined
   traffic?: Traffic
 }
 
-export interface Integrals {
-  readonly services: Map<string, Integral>
-  readonly nodes: Map<string, Integral>
+export interface UsageIntegrals {
+  readonly services: Map<string, UsageIntegral>
+  readonly nodes: Map<string, UsageIntegral>
 }
 
 /** Receives each stretch of a node's traffic once. */
@@ -35,7 +35,7 @@ export class UsageTable {
   /** By service, then by node. */
   readonly #rows = new Map<string, Map<string, TrackedRow>>()
   readonly #meters = new Map<string, MeterRow & { readonly atMs: number }>()
-  #integrals: Integrals = { services: new Map(), nodes: new Map() }
+  #integrals: UsageIntegrals = { services: new Map(), nodes: new Map() }
   readonly #counted: TrafficListener | undefined
 
   constructor(counted?: TrafficListener) {
@@ -88,7 +88,7 @@ export class UsageTable {
   }
 
   /** The integrals since the previous call. */
-  takeIntegrals(nowMs: number): Integrals {
+  takeIntegrals(nowMs: number): UsageIntegrals {
     for (const byNode of this.#rows.values()) for (const tracked of byNode.values()) this.#integrate(tracked, nowMs)
     const integrals = this.#integrals
     this.#integrals = { services: new Map(), nodes: new Map() }

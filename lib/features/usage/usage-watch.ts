@@ -7,10 +7,10 @@ import { addKnown, addRows, addTraffic, known, noTraffic, totalOf, type UsageOf,
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
 import type { MeterRow, ObservedRows, UsageCaller, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
 import type { View } from '../../protocol/store/view.js'
-import { Series, SeriesTable, type StepMetrics, stepMs, stepsRetained, sumMetrics } from './hour.js'
+import { SeriesTable, type StepMetrics, stepMs, stepsRetained, sumMetrics, TimeSeries } from './hour.js'
 import { withTraffic } from './last-requests.js'
-import { hostUsageOf, isProxied, ownerOf, rounded, trafficMetricsOf } from './metrics.js'
-import { type FreshRow, type Integral, UsageTable } from './usage-table.js'
+import { hostUsageOf, isProxied, ownerOf, roundStats, trafficMetricsOf } from './metrics.js'
+import { type FreshRow, type UsageIntegral, UsageTable } from './usage-table.js'
 
 export interface UsageSources {
   readonly rows: ObservedRows<UsageRow>
@@ -56,7 +56,7 @@ export class UsageWatch {
   readonly #measured = new Map<string, Measured>()
   readonly #nodes = new SeriesTable(seriesMax.nodes)
   /** Has every step that this manager has seen. The step is `quiet` if all nodes reported, so that no row means no requests. */
-  readonly #seen = new Series()
+  readonly #seen = new TimeSeries()
   readonly #listeners = new Set<(service: string) => void>()
   #open = { step: 0, sinceMs: 0 }
   #unreported: { readonly atMs: number; readonly nodes: readonly Node[] } | undefined
@@ -174,7 +174,7 @@ export class UsageWatch {
       }))
       const metrics = node === undefined ? sumMetrics(all) : (this.#nodes.get(node)?.get(step) ?? {})
       // If this manager lacked the metrics of some nodes, another manager may have had them.
-      return isEmpty(metrics) && isEmpty(seen) ? [] : [[step, rounded(metrics)]]
+      return isEmpty(metrics) && isEmpty(seen) ? [] : [[step, roundStats(metrics)]]
     })
   }
 
@@ -209,7 +209,7 @@ export class UsageWatch {
       memory.services.set(service, addKnown(memory.services.get(service), totalOf(row, 'memoryBytes')))
       memory.nodes.set(node, addKnown(memory.nodes.get(node), totalOf(row, 'memoryBytes')))
     }
-    const metricsOf = ({ cpus, traffic }: Integral = {}, memoryBytes: number | undefined): StepMetrics => ({
+    const metricsOf = ({ cpus, traffic }: UsageIntegral = {}, memoryBytes: number | undefined): StepMetrics => ({
       ...known({ cpus: cpus && cpus / spanMs, memoryBytes }),
       ...trafficMetricsOf(traffic && addTraffic(noTraffic, traffic, 1 / spanMs)),
     })

@@ -1,11 +1,11 @@
 /** The public `volumes`. */
 
-import type { Calls } from '../../control/client/calls.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import { refOf } from '../../model/service-ref.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { transfersOver } from './transfers.js'
 
-export function volumesClient(calls: Calls): Pick<Cluster, 'volumes'> {
+export function volumesClient(calls: ClientCalls): Pick<Cluster, 'volumes'> {
   const { call } = calls
   return {
     volumes: {

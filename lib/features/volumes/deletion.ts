@@ -4,7 +4,7 @@ import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext } from '../../control/manager/api/handlers.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
-import { unfenced, type Writer } from '../../control/manager/api/writer.js'
+import { type CommandWriter, withoutDeployFence } from '../../control/manager/api/writer.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { unscopedData } from '../../model/data/volume.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
@@ -47,7 +47,7 @@ export async function rejectOfflineNodes(
  */
 export async function withdrawBinding(
   view: View,
-  submit: Writer['submit'],
+  submit: CommandWriter['submit'],
   name: string,
   context: CallContext,
 ): Promise<() => Promise<unknown>> {
@@ -61,5 +61,5 @@ export async function withdrawBinding(
     })
   const { signal: _, ...unabortable } = context
   await bind('withdraw', { hasData: false })
-  return () => bind('restore', { hasData, ...(mark && { mark }), ...(awaits && { awaits }) }, unfenced(unabortable))
+  return () => bind('restore', { hasData, ...(mark && { mark }), ...(awaits && { awaits }) }, withoutDeployFence(unabortable))
 }

@@ -3,7 +3,7 @@
 import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
-import type { Writer } from '../../control/manager/api/writer.js'
+import type { CommandWriter } from '../../control/manager/api/writer.js'
 import { dataStatsOf } from '../../control/orchestrator/volumes/data-stats.js'
 import { holdsCopy } from '../../model/data/copy-volume.js'
 import { volumeNameForm } from '../../model/data/mount.js'
@@ -51,7 +51,7 @@ import { rejectHiddenDatabase } from './slots/hidden-database.js'
 import { slotBindingNamed } from './slots/names.js'
 import { slotOf } from './slots/volume-use.js'
 import { admitTask } from './transfers/admit.js'
-import { adoptVolumes, type Planned, plannedIn } from './transfers/adopt.js'
+import { adoptVolumes, type PlannedSpec, plannedIn } from './transfers/adopt.js'
 import { mayBeSame } from './transfers/data-decision.js'
 import { type BindOp, rebindOps } from './transfers/rebind.js'
 import { reserveOps } from './transfers/reserve.js'
@@ -62,7 +62,7 @@ export const listWithinMs = 5_000
 
 type VolumeDeps = Pick<ControlDeps, 'store' | 'engines' | 'clock'>
 
-export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Handlers<keyof typeof volumeMethods> {
+export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter): Handlers<keyof typeof volumeMethods> {
   const view = () => deps.store.view()
   return {
     'volumes.list': async ({ loose }, context) => {
@@ -179,7 +179,7 @@ export async function bindingsFor(
   specs: readonly ServiceSpec[],
   namespace: string,
 ): Promise<readonly Op[]> {
-  const planned: Planned[] = []
+  const planned: PlannedSpec[] = []
   for (const inputSpec of specs) {
     const was = store.view().serviceByName(inputSpec.name, namespace)
     const spec = newServiceSpec(inputSpec, was?.spec)
@@ -283,7 +283,7 @@ async function bindingFor(
 /** A bound volume is deleted only on its own node. A volume of the same name elsewhere holds other data. A directory stays. */
 async function deleteData(
   { store, engines }: VolumeDeps,
-  submit: Writer['submit'],
+  submit: CommandWriter['submit'],
   { name, node, services, copies }: Volume,
   context: CallContext,
 ): Promise<void> {

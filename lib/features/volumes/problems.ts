@@ -1,8 +1,8 @@
 /** Finds the problems of volumes and their copies. Pure. */
 
-import { type Found, joined, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
-import { closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
-import { overdueCopies, type Schedule, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
+import { type FoundProblem, joinNonEmpty, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
+import { closedBecause, type ProblemOutcome, recovered, unknownBecause } from '../../control/manager/problem-outcome.js'
+import { overdueCopies, type SlotSnapshotSchedule, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
 import { endsOf } from '../../control/orchestrator/volumes/work.js'
 import { isRunCopy } from '../../model/data/copy-volume.js'
 import { snapshotModesAdvice } from '../../model/data/restore-point.js'
@@ -34,11 +34,11 @@ export const volumeProblems = {
     missedData: endOfMissedData,
     disk: endOfFiller,
     volumeBytes: endOfQuota,
-    namespace: () => closed('the data was adopted or deleted, or its node was removed'),
+    namespace: () => closedBecause('the data was adopted or deleted, or its node was removed'),
   },
 }
 
-function* findTransfers(context: ProblemContext): Generator<Found> {
+function* findTransfers(context: ProblemContext): Generator<FoundProblem> {
   // A backup reports its own failures, and its copy replaces no scheduled one.
   const transfers = [...context.view.transfers()].filter((each) => !isRunCopy(each))
   const schedules = schedulesOf(context.view)
@@ -57,14 +57,14 @@ function* findTransfers(context: ProblemContext): Generator<Found> {
     if (!explained.has(name)) yield ofOverdue(context, name, schedule)
 }
 
-function ofOverdue({ view, nowMs }: ProblemContext, name: string, { service, node }: Schedule): Found {
+function ofOverdue({ view, nowMs }: ProblemContext, name: string, { service, node }: SlotSnapshotSchedule): FoundProblem {
   const transfer = activeTransferOf(view, [name])
   return {
     id: `copies/${name}/overdue`,
     kind: 'copies',
     severity: 'warning',
     title: `The scheduled snapshot of the ${describeData(name)}${service.namespace ? ` in namespace ${service.namespace}` : ''} is overdue`,
-    detail: joined(newestCopyMessage(view, name, nowMs), transfer && `a ${transfer.kind} is under way`, transfer?.reason),
+    detail: joinNonEmpty(newestCopyMessage(view, name, nowMs), transfer && `a ${transfer.kind} is under way`, transfer?.reason),
     remedy: transfer ? 'see skein volume transfers' : `run skein volume snapshot create ${shellName(name)}`,
     scope: namespaceOf(service),
     service: service.id,
@@ -77,7 +77,11 @@ function newestCopyMessage(view: ProblemContext['view'], name: string, nowMs: nu
   return newest === undefined ? 'there is no snapshot' : `the newest snapshot is ${ageText(nowMs - newest.atMs)} old`
 }
 
-function ofTransfer({ view, nowMs }: ProblemContext, transfer: Transfer, schedules: readonly Schedule[]): Found | undefined {
+function ofTransfer(
+  { view, nowMs }: ProblemContext,
+  transfer: Transfer,
+  schedules: readonly SlotSnapshotSchedule[],
+): FoundProblem | undefined {
   const { kind, phase, names, to, phaseAtMs, scheduledAtMs } = transfer
   const cause = transferReasonOf(transfer)
   const reason = cause === undefined ? '' : describeTransferReason(cause)
@@ -92,12 +96,12 @@ function ofTransfer({ view, nowMs }: ProblemContext, transfer: Transfer, schedul
       id: `copies/${name}`,
       kind: 'copies',
       title: `The scheduled snapshot of the ${data} has failed`,
-      detail: joined(
+      detail: joinNonEmpty(
         reason,
         Boolean(transfer.shortage?.deleted) && 'the oldest scheduled snapshots were deleted to make space',
         newestCopyMessage(view, name, nowMs),
       ),
-      remedy: joined(
+      remedy: joinNonEmpty(
         `fix the cause, then run skein volume snapshot create ${shellName(name)}`,
         isTooCostly(transfer) && `or ${snapshotModesAdvice}`,
       ),
@@ -133,25 +137,25 @@ function endOfVolume(context: ProblemContext, subject: string): ProblemOutcome {
   if (kind === 'unmeasured') return endOfUnmeasured(context, name)
   const transfer = newestTransfer(context, name, kind)
   if (transfer?.phase === 'done') return recovered
-  if (transfer !== undefined && isActive(transfer)) return unknown(`a ${kind} is under way`)
-  return closed(`the ${kind} was ${transfer?.phase === 'cancelled' ? 'cancelled' : 'not repeated'}`)
+  if (transfer !== undefined && isActive(transfer)) return unknownBecause(`a ${kind} is under way`)
+  return closedBecause(`the ${kind} was ${transfer?.phase === 'cancelled' ? 'cancelled' : 'not repeated'}`)
 }
 
 function endOfCopies(context: ProblemContext, subject: string, sinceMs: number): ProblemOutcome {
   const { view } = context
   const name = view.volume(subject) ? subject : subject.replace(/\/(away|overdue)$/, '')
-  if (volumeOwnerOf(view, name) === undefined) return closed('the data was removed')
-  if (subject === `${name}/away`) return copiesOf(view, name).length > 0 ? recovered : closed('its snapshots were removed')
+  if (volumeOwnerOf(view, name) === undefined) return closedBecause('the data was removed')
+  if (subject === `${name}/away`) return copiesOf(view, name).length > 0 ? recovered : closedBecause('its snapshots were removed')
   const copy = newestTransfer(context, name, 'copy')
   const copiedAtMs = copy?.phase === 'done' ? copy.phaseAtMs : (newestGoodCopyOf(view, name)?.atMs ?? 0)
   if (copiedAtMs >= sinceMs) return recovered
-  if (!schedulesOf(view).some(({ names }) => names.includes(name))) return closed('the data no longer has a schedule')
-  if (copy === undefined || copy.phase === 'done') return closed('by the present schedule, no snapshot is due')
-  return unknown('no snapshot has succeeded since', subject === name ? undefined : `copies/${name}`)
+  if (!schedulesOf(view).some(({ names }) => names.includes(name))) return closedBecause('the data no longer has a schedule')
+  if (copy === undefined || copy.phase === 'done') return closedBecause('by the present schedule, no snapshot is due')
+  return unknownBecause('no snapshot has succeeded since', subject === name ? undefined : `copies/${name}`)
 }
 
 /** Finds data whose copies are all out of reach. */
-function* findVolumes({ view }: ProblemContext): Generator<Found> {
+function* findVolumes({ view }: ProblemContext): Generator<FoundProblem> {
   const copied = new Set([...view.dataCopies()].flatMap(({ kind, names }) => (kind === 'copy' ? names : [])))
   for (const name of copied) {
     const [owner, copies] = [volumeOwnerOf(view, name), copiesOf(view, name)]

@@ -1,14 +1,14 @@
 /** Finds scheduled snapshots that pause their tasks for long, or lack disk space. Pure. */
-import { memory } from '../../base/text/size-text.js'
-import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
-import { closed, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
+import { formatMemory } from '../../base/text/size-text.js'
+import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
+import { closedBecause, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { keepOf, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
 import { longPauseMs, pauseText, snapshotModesAdvice } from '../../model/data/restore-point.js'
 import { describeData } from '../../model/data/volume.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { copiesOf } from '../../protocol/store/resources/transfer/queries.js'
 
-export function* findSnapshotCosts({ view }: ProblemContext): Generator<Found> {
+export function* findSnapshotCosts({ view }: ProblemContext): Generator<FoundProblem> {
   const seen = new Set<string>()
   for (const { names, service } of schedulesOf(view)) {
     const name = names.find((each) => !seen.has(each))
@@ -30,11 +30,11 @@ export function* findSnapshotCosts({ view }: ProblemContext): Generator<Found> {
     const { shortage, nodeName } = copies.find((each) => each.shortage && each === newestOn(each.node)) ?? {}
     if (shortage === undefined) continue
     const keep = keepOf(view, names)
-    const detail = joined(
+    const detail = joinNonEmpty(
       shortage.deleted > 0 &&
         copies.length < keep &&
         `the oldest scheduled snapshots were deleted, which leaves ${copies.length} of ${keep}`,
-      shortage.lackingBytes > 0 && `restoring the newest snapshot there needs ${memory(shortage.lackingBytes)} more`,
+      shortage.lackingBytes > 0 && `restoring the newest snapshot there needs ${formatMemory(shortage.lackingBytes)} more`,
     )
     if (detail !== '')
       yield {
@@ -48,6 +48,6 @@ export function* findSnapshotCosts({ view }: ProblemContext): Generator<Found> {
 }
 
 export function endOfSnapshotCost({ view }: ProblemContext, name: string): ProblemOutcome {
-  if (!schedulesOf(view).some(({ names }) => names.includes(name))) return closed('the data no longer has a schedule')
-  return copiesOf(view, name).length > 0 ? recovered : closed('its snapshots were removed')
+  if (!schedulesOf(view).some(({ names }) => names.includes(name))) return closedBecause('the data no longer has a schedule')
+  return copiesOf(view, name).length > 0 ? recovered : closedBecause('its snapshots were removed')
 }

@@ -2,8 +2,8 @@
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
-import { notify } from '../../base/user-code.js'
-import type { Calls } from '../../control/client/calls.js'
+import { notifyListener } from '../../base/user-code.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import { passWarnings } from '../../model/call-warnings.js'
 import { undoHint } from '../../model/data/restore.js'
 import { shellName } from '../../model/data/volume.js'
@@ -17,7 +17,7 @@ import type { TransferCall, VolumeTransfer, VolumeTransfers } from '../../protoc
 export const beginWithinMs = 120_000
 const pollMs = 200
 
-export function transfersOver(calls: Calls): VolumeTransfers {
+export function transfersOver(calls: ClientCalls): VolumeTransfers {
   const { call } = calls
   const begin = async (
     name: string,
@@ -81,7 +81,7 @@ function begun(source: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
 }
 
 /** Moves all bound data off a node, and waits for that. Data that is bound there meanwhile follows. */
-export async function evacuate(calls: Calls, node: string, o: Pick<TransferCall, 'signal' | 'onProgress'>): Promise<void> {
+export async function evacuate(calls: ClientCalls, node: string, o: Pick<TransferCall, 'signal' | 'onProgress'>): Promise<void> {
   for (;;) {
     const moves = await calls.call('volumes.evacuate', { node }, { deadlineMs: 5 * beginWithinMs, ...signalOf(o) })
     if (moves.length === 0) return
@@ -91,7 +91,7 @@ export async function evacuate(calls: Calls, node: string, o: Pick<TransferCall,
 }
 
 /** A transfer outlives the leader, and so does this wait. */
-export async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: TransferCall): Promise<VolumeTransfer> {
+export async function awaitTransfer(calls: ClientCalls, first: VolumeTransfer, o: TransferCall): Promise<VolumeTransfer> {
   const { clock } = calls
   const endMs = clock.now() + (o.deadlineMs ?? Number.POSITIVE_INFINITY)
   for (let [transfer, lastProgress] = [first, '']; ; ) {
@@ -100,7 +100,8 @@ export async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: Tran
     const what = `the ${kind} of ${name} from ${from} to ${to}`
     const ended = (message: string) =>
       new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'transfer-failed' })
-    if (JSON.stringify(transfer) !== lastProgress) notify('onProgress of a transfer', o.onProgress, structuredClone(transfer))
+    if (JSON.stringify(transfer) !== lastProgress)
+      notifyListener('onProgress of a transfer', o.onProgress, structuredClone(transfer))
     lastProgress = JSON.stringify(transfer)
     if (phase === 'done') return transfer
     if (phase === 'failed') throw ended(`${what} has failed: ${reason}`)
@@ -122,7 +123,7 @@ export async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: Tran
   }
 }
 
-async function poll({ call, clock }: Calls, last: VolumeTransfer, o: Call | undefined): Promise<VolumeTransfer> {
+async function poll({ call, clock }: ClientCalls, last: VolumeTransfer, o: Call | undefined): Promise<VolumeTransfer> {
   await pause(clock, pollMs, o?.signal)
   return await call('volumes.transfer', { id: last.id }, signalOf(o)).catch((error: unknown) => {
     if (retryClassOf(error) === undefined || (error as SkeinError).code === 'ERR_SKEIN_STOPPED') throw error

@@ -4,8 +4,8 @@ import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { rename } from '../../base/storage/busy-files.js'
-import { notify } from '../../base/user-code.js'
-import type { Calls } from '../../control/client/calls.js'
+import { notifyListener } from '../../base/user-code.js'
+import type { ClientCalls } from '../../control/client/calls.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { isCopyPath } from '../../model/data/files.js'
 import { rejectUnknownOptions, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
@@ -29,7 +29,10 @@ const stepMs = 600_000
 /** The first bytes of files that are taken for tar archives. */
 const otherPackers = { bzip2: /^425a68..3141/, xz: /^fd377a585a00/, zip: /^504b0304/, zstd: /^28b52ffd/ }
 
-export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTransfers, 'export' | 'exportFile' | 'import'> {
+export function archivesOver(
+  { call, caller }: ClientCalls,
+  wait: Wait,
+): Pick<VolumeTransfers, 'export' | 'exportFile' | 'import'> {
   async function* exported(name: string, have: Uint8Array, o: ExportCall = {}): AsyncGenerator<Change> {
     rejectUnknownOptions('volumes.export', o, ['copy', 'live', 'onProgress', 'onBytes', 'onWarning'], sharedOptions)
     const { live = false, signal } = o
@@ -44,7 +47,7 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
       for await (const change of changesIn(
         caller.stream('volumes.export', { name, live, have, ...(copy && { copy }) }, signal),
       )) {
-        if (change.type === 'progress') notify('onBytes', o.onBytes, change.doneBytes, change.totalBytes)
+        if (change.type === 'progress') notifyListener('onBytes', o.onBytes, change.doneBytes, change.totalBytes)
         else if (change.type === 'warning') warn(change.text)
         else yield change
       }
@@ -154,7 +157,7 @@ async function unzipped(
     let bytes = 0
     for await (const chunk of archive) {
       bytes += chunk.length
-      notify('onBytes', onBytes, bytes)
+      notifyListener('onBytes', onBytes, bytes)
       if (chunk.length > 0) yield chunk
     }
   })()

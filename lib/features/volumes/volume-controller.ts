@@ -1,8 +1,8 @@
 import type { ControlDeps } from '../../control/manager/api/deps.js'
-import { controllerLoop, type Round } from '../../control/manager/controllers/controller.js'
+import { type ControllerRound, controllerLoop } from '../../control/manager/controllers/controller.js'
 import { isOrdinary } from '../../control/manager/controllers/health.js'
 import type { Controller } from '../../control/manager/controllers/leadership.js'
-import { type Engines, lookUpMs } from '../../control/manager/engines/engines.js'
+import { lookUpMs, type NodeEngines } from '../../control/manager/engines/engines.js'
 import { isPath, marksLevel, sourceOf, unseenMark } from '../../model/data/volume.js'
 import { nodeLevelOf } from '../../model/level.js'
 import type { Op } from '../../protocol/store/command.js'
@@ -38,7 +38,7 @@ export function volumeController(deps: ControlDeps): Controller {
 }
 
 /** Resolves with false if some data is still to appear. */
-async function markData(engines: Engines, node: string, { view, signal, submit }: Round): Promise<boolean> {
+async function markData(engines: NodeEngines, node: string, { view, signal, submit }: ControllerRound): Promise<boolean> {
   if (!hasMarks(view)) return true
   const unmarked = [...view.volumes()].filter(({ name, mark }) => mark === undefined && volumeOwnerOf(view, name)?.node === node)
   const tasks = unmarked.length === 0 ? [] : [...view.tasksOfNode(node)]

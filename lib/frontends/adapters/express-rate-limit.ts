@@ -10,7 +10,7 @@ import { ttlMsMax } from '../../model/apps/kv.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { HitCounts, type Hits } from './hit-counts.js'
 import { KeySpace } from './key-space.js'
-import { checkArguments, checkIntegerOption, warn } from './options.js'
+import { checkArguments, checkIntegerOption, emitAdapterWarning } from './options.js'
 
 /** The prefix of the keys that count requests, the highest limit, and the deadline of each call. */
 export interface RateLimitStoreOptions {
@@ -64,7 +64,10 @@ export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitS
       const windowMs = Math.ceil(limiter.windowMs)
       const name = `${limit ?? 'any'}-in-${windowMs}/`
       if (limiters.size > 0)
-        warn('rateLimitStore', 'several limiters use one store, so each counts the requests of all; give each its own store')
+        emitAdapterWarning(
+          'rateLimitStore',
+          'several limiters use one store, so each counts the requests of all; give each its own store',
+        )
       else store.prefix = claimPrefix(cluster.kv, options.prefix, options.limitMax ?? limit ?? countMax, windowMs)
       if (limiters.has(name)) return
       const keys = new KeySpace(cluster.kv, `${store.prefix}${limiters.size > 0 ? name : ''}`, options.deadlineMs)
@@ -105,6 +108,9 @@ function claimPrefix(kv: object, input: string | undefined, limit: number, windo
   const firstMs = windows.get(prefix)
   prefixesInUse.set(kv, windows.set(prefix, firstMs ?? windowMs))
   if (firstMs !== undefined && input === undefined)
-    warn('rateLimitStore', `two stores have the prefix ${prefix}, so their limiters share their counts; give each its own prefix`)
+    emitAdapterWarning(
+      'rateLimitStore',
+      `two stores have the prefix ${prefix}, so their limiters share their counts; give each its own prefix`,
+    )
   return (firstMs ?? windowMs) === windowMs ? prefix : `${prefix}in-${windowMs}/`
 }

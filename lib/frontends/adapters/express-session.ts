@@ -8,7 +8,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import { HeldResponses } from './held-responses.js'
 import type { SessionStoreOptions } from './session-options.js'
 import { hasSameData, nextRecord, type SessionRecord, sessionOf } from './session-record.js'
-import { callBack, Sessions } from './sessions.js'
+import { callBack, StoredSessions } from './sessions.js'
 
 export type { SessionStoreOptions }
 
@@ -29,16 +29,16 @@ export function sessionStore(
   cluster: Pick<Cluster, 'kv'>,
   options: SessionStoreOptions = {},
 ): Store & Required<Pick<Store, 'touch' | 'all' | 'length' | 'clear'>> {
-  return new SkeinSessionStore(new Sessions(cluster, options))
+  return new SkeinSessionStore(new StoredSessions(cluster, options))
 }
 
 class SkeinSessionStore extends expressSession.Store {
-  readonly #sessions: Sessions
+  readonly #sessions: StoredSessions
   /** What each session object held when it was loaded or last saved. A session without an entry is new. */
   readonly #known = new WeakMap<object, SessionRecord>()
   readonly #responses = new HeldResponses()
 
-  constructor(sessions: Sessions) {
+  constructor(sessions: StoredSessions) {
     super()
     this.#sessions = sessions
   }

@@ -5,10 +5,10 @@
 
 import type { SessionStore } from '@fastify/session'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import { warn } from './options.js'
+import { emitAdapterWarning } from './options.js'
 import type { SessionStoreOptions } from './session-options.js'
 import { type SessionRecord, sessionOf } from './session-record.js'
-import { callBack, Sessions } from './sessions.js'
+import { callBack, StoredSessions } from './sessions.js'
 
 export type { SessionStoreOptions }
 
@@ -26,7 +26,7 @@ type Session = Parameters<SessionStore['set']>[1]
  * await fastify().register(cookie).register(session, { store: sessionStore(cluster), secret: 'change me, to 32 characters or more' })
  */
 export function sessionStore(cluster: Pick<Cluster, 'kv'>, options: SessionStoreOptions = {}): SessionStore {
-  const sessions = new Sessions(cluster, options)
+  const sessions = new StoredSessions(cluster, options)
   let isWarned = false
   return {
     get(id, callback) {
@@ -40,7 +40,10 @@ export function sessionStore(cluster: Pick<Cluster, 'kv'>, options: SessionStore
         const incoming = sessions.recordOf(id, session)
         if (!isWarned && 'isModified' in session && !('__fastifySessionMetadata' in incoming.data)) {
           isWarned = true
-          warn('sessionStore', 'with this release of @fastify/session, a request in flight can undo a logout; upgrade to 11.2.2')
+          emitAdapterWarning(
+            'sessionStore',
+            'with this release of @fastify/session, a request in flight can undo a logout; upgrade to 11.2.2',
+          )
         }
         await sessions.save(id, () => incoming)
       }, callback)

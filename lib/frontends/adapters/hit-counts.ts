@@ -1,7 +1,7 @@
 /** Counts each client's requests in a key that expires with the window. The stored count stops at the limit. */
 
 import { systemClock } from '../../base/system.js'
-import type { KeySpace, Remaining } from './key-space.js'
+import type { KeySpace, RemainingDeadline } from './key-space.js'
 
 export interface Hits {
   readonly totalHits: number
@@ -85,7 +85,7 @@ export class HitCounts {
   }
 
   /** A client over its limit is read every time, because another process may reset it. */
-  async #count(key: string, size: number, remaining: Remaining): Promise<Counted> {
+  async #count(key: string, size: number, remaining: RemainingDeadline): Promise<Counted> {
     const stored = await this.#read(key, remaining)
     let [sum, endMs] = [stored?.totalHits ?? 0, stored?.resetTime.getTime() ?? systemClock.wallMs() + this.#windowMs]
     const counts: number[] = []
@@ -116,7 +116,7 @@ export class HitCounts {
     return before
   }
 
-  async #read(key: string, remaining: Remaining): Promise<Hits | undefined> {
+  async #read(key: string, remaining: RemainingDeadline): Promise<Hits | undefined> {
     const { value, expiresAt } = await this.#keys.kv.read(key, remaining())
     // The leader deletes an expired key a moment later.
     if (value === undefined || expiresAt === undefined || expiresAt.getTime() <= systemClock.wallMs()) return undefined

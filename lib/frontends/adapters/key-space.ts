@@ -7,7 +7,7 @@ import { transactionItemsMax } from '../../model/apps/kv.js'
 import type { KeyEntry, KV } from '../../protocol/contract/apps/kv.js'
 
 /** Returns the options for the next call, with the time that is left. */
-export type Remaining = () => { readonly deadlineMs: number }
+export type RemainingDeadline = () => { readonly deadlineMs: number }
 
 export class KeySpace {
   readonly kv: KV
@@ -34,13 +34,13 @@ export class KeySpace {
   }
 
   /** Starts the time limit of one operation. */
-  begin(): Remaining {
+  begin(): RemainingDeadline {
     const endMs = this.#clock.now() + this.#deadlineMs
     return () => ({ deadlineMs: Math.max(1, Math.floor(endMs - this.#clock.now())) })
   }
 
   /** Runs the operations on one key in order, so that they do not conflict. Waiting counts against the time limit. */
-  serially<T>(key: string, work: (remaining: Remaining) => Promise<T>): Promise<T> {
+  serially<T>(key: string, work: (remaining: RemainingDeadline) => Promise<T>): Promise<T> {
     const remaining = this.begin()
     const result = (this.#queueTails.get(key) ?? Promise.resolve()).then(() => work(remaining))
     const forget = (): void => {

@@ -7,13 +7,19 @@ import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/cal
 /** Leaves room in a key's 512 bytes for the longest text of `keyOf`, and in a topic's 256 characters for an id. */
 const prefixBytesMax = 200
 
-export interface SharedOptions {
+export interface CommonAdapterOptions {
   readonly prefix?: string | undefined
   readonly deadlineMs?: number | undefined
 }
 
 /** @param uses The member of the client that the adapter calls. */
-export function checkArguments(call: string, cluster: unknown, uses: string, o: SharedOptions, more: readonly string[]): void {
+export function checkArguments(
+  call: string,
+  cluster: unknown,
+  uses: string,
+  o: CommonAdapterOptions,
+  more: readonly string[],
+): void {
   if (typeof cluster !== 'object' || cluster === null || !(uses in cluster))
     throw invalidOption('cluster', `${call}: expected a peer or a client as the first argument; await it first`, undefined)
   rejectUnknownOptions(call, o, ['prefix', 'deadlineMs', ...more])
@@ -33,6 +39,6 @@ function isPrefix(prefix: unknown): boolean {
 }
 
 /** An adapter has no logger, and its host may swallow what it throws. */
-export function warn(call: string, message: string): void {
+export function emitAdapterWarning(call: string, message: string): void {
   warnProcess(`${call}: ${message}`)
 }

@@ -1,7 +1,7 @@
 /** Sessions as expiring keys, for both session stores. */
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
-import { real } from '../../base/timers.js'
+import { realTimers } from '../../base/timers.js'
 import { ttlMsMax } from '../../model/apps/kv.js'
 import type { KeyEntry } from '../../protocol/contract/apps/kv.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -11,9 +11,9 @@ import type { SessionStoreOptions } from './session-options.js'
 import { nextRecord, recordOf, type SessionRecord } from './session-record.js'
 
 /** Decides from the stored session what to save. Undefined refuses the save. */
-export type Revision = (stored: SessionRecord | undefined) => SessionRecord | undefined
+export type SessionUpdater = (stored: SessionRecord | undefined) => SessionRecord | undefined
 
-export class Sessions {
+export class StoredSessions {
   readonly #keys: KeySpace
   readonly #ttlMs: number
 
@@ -37,7 +37,7 @@ export class Sessions {
    * Resolves with false if `revise` refused. Every write is conditional. So only one of several processes renews a session, and
    * no write follows a `destroy` unseen.
    */
-  save(id: string, revise: Revision): Promise<boolean> {
+  save(id: string, revise: SessionUpdater): Promise<boolean> {
     const [{ kv }, key] = [this.#keys, this.#keys.keyOf(id)]
     return this.#keys.serially(key, async (remaining) => {
       for (;;) {
@@ -79,8 +79,8 @@ export class Sessions {
 /** Calls back outside the promise, so that an exception in the app's callback is not taken for a failure of the store. */
 export function callBack<T>(work: () => Promise<T>, callback: ((error: unknown, result?: T) => void) | undefined): void {
   work().then(
-    (result) => real.nextTick(() => callback?.(null, result)),
-    (error: unknown) => real.nextTick(() => callback?.(error)),
+    (result) => realTimers.nextTick(() => callback?.(null, result)),
+    (error: unknown) => realTimers.nextTick(() => callback?.(error)),
   )
 }
 

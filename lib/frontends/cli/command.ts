@@ -2,18 +2,18 @@ import { type Command, type Help, Option, type OptionValues } from 'commander'
 import type { CliDeps } from './deps.js'
 import type { ExitCode } from './exit-codes.js'
 import { namespaceName, timeout } from './flags.js'
-import { Session, type SharedOptions } from './session.js'
+import { CliSession, type SessionFlags } from './session.js'
 
 /** Makes a command's action: opens a session from the shared flags, does the work, closes, and reports the exit code. */
 export type WithSession = <Args extends readonly unknown[]>(
-  work: (session: Session, ...args: Args) => Promise<ExitCode>,
+  work: (session: CliSession, ...args: Args) => Promise<ExitCode>,
 ) => (...args: unknown[]) => Promise<void>
 
 export function createWithSession(deps: CliDeps, finish: (code: ExitCode) => void): WithSession {
-  return <Args extends readonly unknown[]>(work: (session: Session, ...args: Args) => Promise<ExitCode>) =>
+  return <Args extends readonly unknown[]>(work: (session: CliSession, ...args: Args) => Promise<ExitCode>) =>
     async (...callArgs: unknown[]): Promise<void> => {
       const command = callArgs.at(-1) as Command
-      await using session = new Session(deps, allOptions(command))
+      await using session = new CliSession(deps, allOptions(command))
       // commander hands over the arguments as declared, then the options; `Args` is written beside that declaration.
       const args = callArgs.slice(0, -1) as unknown as Args
       finish(await session.untilStopped(work(session, ...args)))
@@ -21,7 +21,7 @@ export function createWithSession(deps: CliDeps, finish: (code: ExitCode) => voi
 }
 
 /** Flags given before the command group count too; those nearer the command win. */
-export function allOptions(command: Command): OptionValues & SharedOptions {
+export function allOptions(command: Command): OptionValues & SessionFlags {
   const parent = command.parent
   return { ...(parent === null ? {} : allOptions(parent)), ...command.opts() }
 }

@@ -13,7 +13,7 @@ import { decodeText } from '../../base/text/decode-text.js'
 import { namespaceForm } from '../../model/tenants/namespace.js'
 import type { CliDeps } from './deps.js'
 
-export interface Context {
+export interface SavedContext {
   readonly name: string
   /** An access key or a join string. */
   readonly connect: string
@@ -28,10 +28,10 @@ export interface Context {
     | undefined
 }
 
-export interface Contexts {
+export interface SavedContexts {
   /** The name that `context use` chose. */
   readonly current?: string | undefined
-  readonly contexts: readonly Context[]
+  readonly contexts: readonly SavedContext[]
 }
 
 type EnvDeps = Pick<CliDeps, 'env'>
@@ -67,7 +67,7 @@ export function contextsFile({ env }: EnvDeps): string | undefined {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_CORRUPT; the message never quotes the file */
-export function readContexts(deps: EnvDeps): Contexts {
+export function readContexts(deps: EnvDeps): SavedContexts {
   const file = contextsFile(deps)
   if (file === undefined) return { contexts: [] }
   try {
@@ -82,7 +82,10 @@ export function readContexts(deps: EnvDeps): Contexts {
 }
 
 /** Reads and writes under a lock, so that two commands at once lose no change. Returns and throws as `writeContexts` does. */
-export async function changeContexts(deps: Pick<CliDeps, 'env' | 'clock'>, change: (all: Contexts) => Contexts): Promise<string> {
+export async function changeContexts(
+  deps: Pick<CliDeps, 'env' | 'clock'>,
+  change: (all: SavedContexts) => SavedContexts,
+): Promise<string> {
   const lock = `${requiredFile(deps)}.lock`
   await takeLock(lock, deps.clock)
   try {
@@ -105,7 +108,7 @@ async function takeLock(lock: string, clock: Clock): Promise<void> {
 }
 
 /** @returns The file. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STORAGE */
-async function writeContexts(deps: EnvDeps, contexts: Contexts): Promise<string> {
+async function writeContexts(deps: EnvDeps, contexts: SavedContexts): Promise<string> {
   const file = requiredFile(deps)
   try {
     await writeFileAtomic(file, `${JSON.stringify(contexts, undefined, 2)}\n`)
@@ -132,7 +135,7 @@ export function checkContextName(name: string): string {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function findContext({ contexts }: Contexts, name: string): Context {
+export function findContext({ contexts }: SavedContexts, name: string): SavedContext {
   const found = contexts.find((each) => each.name === checkContextName(name))
   if (found !== undefined) return found
   throw invalid(`there is none named ${checkContextName(name)}; skein context ls lists them, and skein context add adds one`)
@@ -142,7 +145,7 @@ export function findContext({ contexts }: Contexts, name: string): Context {
 export function chosenContext(
   deps: EnvDeps,
   flags: { readonly connect?: string; readonly dir?: string; readonly context?: string },
-): (Context & { readonly isImplied: boolean }) | undefined {
+): (SavedContext & { readonly isImplied: boolean }) | undefined {
   if (flags.connect !== undefined || flags.dir !== undefined) return undefined
   const { SKEIN_CONNECT, SKEIN_DIR, SKEIN_CONTEXT } = deps.env
   if (flags.context === undefined && (SKEIN_CONNECT || SKEIN_DIR)) return undefined

@@ -30,7 +30,7 @@ export interface PeerHandle extends Pick<Cluster, 'invite' | 'doctor' | 'rebuild
   stop(options?: { readonly drain?: boolean | undefined; readonly shutdownTimeoutMs?: number | undefined }): Promise<void>
 }
 
-export interface DemoOptions {
+export interface DemoFlags {
   /** Plays the scenario unattended and checks it; else shows the live table. */
   readonly script: boolean
   readonly format: 'text' | 'json'
@@ -75,5 +75,5 @@ export interface CliDeps {
   /** Whether the control file can be kept on a memory file system. If not, a peer with a passphrase writes no control file. */
   hasMemory(): Promise<boolean>
   /** Resolves with the exit code. */
-  runDemo(options: DemoOptions): Promise<number>
+  runDemo(options: DemoFlags): Promise<number>
 }

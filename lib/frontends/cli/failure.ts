@@ -1,6 +1,6 @@
 import { reasonsByCode } from '../../base/error-advice.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import { visibleJson, visibleMessage } from '../../base/text/visible.js'
+import { visibleJson, visibleMessage } from '../../base/text/escape-controls.js'
 import { withNamespaceFlag } from '../../model/tenants/namespace-flag.js'
 import type { CliDeps } from './deps.js'
 

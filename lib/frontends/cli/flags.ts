@@ -85,7 +85,7 @@ export function listenAt(text: string): string {
 }
 
 /** `KEY=VALUE`, gathered over repeats; a later one wins. */
-export function pair(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
+export function collectPairs(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
   const [key, value] = pairOf(text)
   return { ...before, [key]: value }
 }
@@ -98,7 +98,7 @@ export function pairOf(text: string): readonly [key: string, value: string] {
   throw new InvalidArgumentError('Expected KEY=VALUE.')
 }
 
-export function gathered(text: string, before: readonly string[] = []): readonly string[] {
+export function collectValues(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, text]
 }
 
@@ -110,7 +110,7 @@ export function spreadOf(text: string): string {
 }
 
 /** A duration ago, or a date; `nowMs` is milliseconds since 1970. */
-export function instant(text: string, nowMs: number): Date | undefined {
+export function parseInstant(text: string, nowMs: number): Date | undefined {
   const agoMs = parseDaysMs(text)
   if (agoMs !== undefined) return new Date(nowMs - agoMs)
   const at = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 
-export interface Traces {
+export interface HangupEvidence {
   /** `/proc/PID/status` of this process and of its parent; undefined where there is none. */
   readonly own: string | undefined
   readonly parent: string | undefined
@@ -18,7 +18,7 @@ export interface Traces {
  * A child inherits an ignored SIGHUP from its parent. `nohup` replaces itself with this process but leaves two traces: shells
  * name it in `_`, and it replaces a terminal on stdin with a write-only file.
  */
-export function outlivesTerminal({ own, parent, stdin, command }: Traces): boolean {
+export function outlivesTerminal({ own, parent, stdin, command }: HangupEvidence): boolean {
   const isNohup = command !== undefined && /(^|\/)nohup$/.test(command)
   return ignoresHangup(own) || ignoresHangup(parent) || isNohup || isWriteOnly(stdin)
 }
@@ -34,7 +34,7 @@ function isWriteOnly(fdinfo: string | undefined): boolean {
   return /^flags:\s*[0-7]*([0-7])$/m.exec(fdinfo ?? '')?.[1] === '1'
 }
 
-export function tracesOfThisProcess(): Traces {
+export function tracesOfThisProcess(): HangupEvidence {
   return {
     own: textOf('/proc/self/status'),
     parent: textOf(`/proc/${process.ppid}/status`),

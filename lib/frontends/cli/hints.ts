@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { alternativeTo } from './commands/compose/alternatives.js'
 
 /** Each key lists the ways to type something. The longest match wins. A test parses every suggestion. */
-export const equivalents: Readonly<Record<string, readonly string[]>> = {
+export const commandEquivalents: Readonly<Record<string, readonly string[]>> = {
   'logs, log': ['service logs SERVICE', 'task logs TASK'],
   ps: ['task ls', 'service ps SERVICE'],
   'container, containers, container ls, pod, pods, get pod, get pods, get po': ['task ls'],
@@ -61,7 +61,7 @@ export const equivalents: Readonly<Record<string, readonly string[]>> = {
 }
 
 const commands: ReadonlyMap<string, readonly string[]> = new Map(
-  Object.entries(equivalents).flatMap(([typed, meant]) => typed.split(', ').map((each) => [each, meant] as const)),
+  Object.entries(commandEquivalents).flatMap(([typed, meant]) => typed.split(', ').map((each) => [each, meant] as const)),
 )
 
 /** Subcommands that have another name here, under any command that has it. */

@@ -6,6 +6,6 @@
  * @module
  */
 
-export type { CliDeps, DemoOptions, PeerHandle } from './deps.js'
+export type { CliDeps, DemoFlags, PeerHandle } from './deps.js'
 export { exitCodes } from './exit-codes.js'
 export { runCli } from './run.js'

@@ -1,9 +1,9 @@
 import { SkeinError } from '../../base/errors.js'
 import type { CliDeps } from './deps.js'
-import { passphraseIn, type Session } from './session.js'
+import { type CliSession, passphraseIn } from './session.js'
 
 /** SKEIN_PASSPHRASE, or the first line of stdin. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION when there is none */
-export async function passphraseOf({ deps }: Session): Promise<string> {
+export async function passphraseOf({ deps }: CliSession): Promise<string> {
   return passphraseIn(deps) ?? (await lineOfStdin(deps, 'set SKEIN_PASSPHRASE, or give it on stdin'))
 }
 

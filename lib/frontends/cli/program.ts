@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { visible } from '../../base/text/visible.js'
+import { escapeControls } from '../../base/text/escape-controls.js'
 import { addSharedOptions, ownFlagsFirst } from './command.js'
 import { addUpCommand } from './commands/up.js'
 import type { CliDeps } from './deps.js'
@@ -23,7 +23,7 @@ export async function buildProgram(deps: CliDeps, finish: (code: number) => void
       outputError: (text, write) => {
         const [message = '', ...spelling] = text.trimEnd().split(/\n(?=\(Did you mean [^\n]*$)/)
         const hint = hintFor(program, message)
-        write(`${[message, ...(hint === undefined ? spelling : [`(${hint})`])].map(visible).join('\n')}\n`)
+        write(`${[message, ...(hint === undefined ? spelling : [`(${hint})`])].map(escapeControls).join('\n')}\n`)
       },
     })
     .showHelpAfterError('(add --help for the usage)')

@@ -1,5 +1,5 @@
 /** Finds the values of secrets elsewhere in a stack, so that an export does not print them. */
-import { limited } from '../../base/async/limited.js'
+import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { payloadBytesMax } from '../../model/data/payload.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Call } from '../../protocol/contract/call.js'
@@ -40,7 +40,7 @@ export async function repeatedSecrets(
   const candidates = [...Array.from(texts, (text) => Buffer.from(text)), ...configs.values()].filter(
     ({ length }) => length > 0 && length <= payloadBytesMax.secret,
   )
-  const limit = limited(callsAtOnceMax)
+  const limit = limitConcurrency(callsAtOnceMax)
   const found: Uint8Array[] = []
   for (const { id } of secrets) {
     const matches = await Promise.all(candidates.map((data) => limit(() => cluster.secrets.matches(id, data, call))))

@@ -11,18 +11,18 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import { chosenContext } from './contexts.js'
 import type { CliDeps } from './deps.js'
 import { FailureInJson } from './failure.js'
-import { type Format, Output } from './print/output.js'
+import { Output, type OutputFormat } from './print/output.js'
 import { privateAddressHint } from './private-addresses.js'
 
 /** The flags of every command that contacts a cluster. */
-export interface SharedOptions {
+export interface SessionFlags {
   readonly connect?: string
   readonly context?: string
   readonly dir?: string
   readonly namespace?: string
   /** Only lists have this flag. */
   readonly allNamespaces?: boolean
-  readonly format?: Format
+  readonly format?: OutputFormat
   readonly quiet?: boolean
   readonly wide?: boolean
   /** Milliseconds. */
@@ -39,11 +39,11 @@ const timeoutGraceMs = 500
 const stopGraceMs = 1_000
 
 /** One run of one command: its output, its time limit, and a connection once it asks for one. */
-export class Session implements AsyncDisposable {
+export class CliSession implements AsyncDisposable {
   /** Set once the leader has this stack's release, which may then go live after a timeout. */
   submittedStack: string | undefined
   readonly deps: CliDeps
-  readonly options: SharedOptions
+  readonly options: SessionFlags
   readonly output: Output
   readonly #startMs: number
   readonly #stopping = new AbortController()
@@ -53,7 +53,7 @@ export class Session implements AsyncDisposable {
   #connected: Promise<Cluster & AsyncDisposable> | undefined
   #dir: string | undefined
 
-  constructor(deps: CliDeps, options: SharedOptions) {
+  constructor(deps: CliDeps, options: SessionFlags) {
     this.deps = deps
     this.#startMs = deps.clock.now()
     this.options = options
@@ -191,7 +191,7 @@ export class Session implements AsyncDisposable {
 }
 
 /** The data directory the flags and the environment name, absolute. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function dataDir(deps: CliDeps, options: Pick<SharedOptions, 'dir'>): string {
+export function dataDir(deps: CliDeps, options: Pick<SessionFlags, 'dir'>): string {
   // An empty value usually comes from an unset variable. The peer would found a cluster in the current directory.
   if (options.dir === '')
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'dir: expected a path, got ""', { option: 'dir', got: '' })
@@ -219,7 +219,7 @@ function namespaceIn({ env }: Pick<CliDeps, 'env'>): string | undefined {
 }
 
 /** Finds the cluster's URL where no context is chosen, in this order: `--connect`, `--dir`, SKEIN_CONNECT, SKEIN_DIR, ./.skein. */
-async function controlUrl(deps: CliDeps, options: SharedOptions): Promise<{ readonly url: string; readonly dir?: string }> {
+async function controlUrl(deps: CliDeps, options: SessionFlags): Promise<{ readonly url: string; readonly dir?: string }> {
   const input = options.connect ?? (options.dir === undefined ? nonEmpty(deps.env.SKEIN_CONNECT) : undefined)
   if (input !== undefined) return { url: input }
   const dir = dataDir(deps, options)

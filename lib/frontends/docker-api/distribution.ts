@@ -1,8 +1,8 @@
 /** `/distribution`: the digest of a tag, as a deploy would resolve it now with the cluster's logins. */
 import { DockerError } from './errors.js'
-import { type DockerApiDeps, json, type Route, route } from './route.js'
+import { type ApiRoute, type DockerApiDeps, json, route } from './route.js'
 
-export function distributionRoutes({ cluster }: DockerApiDeps): readonly Route[] {
+export function distributionRoutes({ cluster }: DockerApiDeps): readonly ApiRoute[] {
   return [
     route('GET /distribution/{name}/json', async ({ ref: image, call }) => {
       const { task } = await cluster.images.pin({ name: 'image-lookup', task: { image } }, call)

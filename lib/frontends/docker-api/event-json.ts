@@ -5,7 +5,7 @@ import type { Node } from '../../protocol/contract/nodes.js'
 import type { Meta } from '../../protocol/contract/objects.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { Change } from '../../protocol/contract/watch.js'
-import type { Filters } from './filters.js'
+import type { DockerFilters } from './filters.js'
 import { dockerStateOf } from './node-json.js'
 
 export interface DockerEvent {
@@ -82,7 +82,7 @@ export function eventOfHistory({ kind, action, name, at }: ClusterEvent): Docker
 const objectTerms = ['container', 'service', 'node', 'secret', 'config', 'network', 'volume', 'plugin', 'daemon'] as const
 export const eventTerms = [...objectTerms, 'type', 'event', 'scope', 'label', 'image'] as const
 
-export function isWanted(event: DockerEvent, filters: Filters<(typeof eventTerms)[number]>): boolean {
+export function isWanted(event: DockerEvent, filters: DockerFilters<(typeof eventTerms)[number]>): boolean {
   const { type, action, id, attributes } = event
   const { name, image = '' } = attributes
   return (

@@ -12,13 +12,13 @@ import type { Kind } from '../../protocol/contract/watch.js'
 import { containerEventsOf } from './containers/events.js'
 import { badRequest } from './errors.js'
 import { type DockerEvent, eventLine, eventOfHistory, eventsOfChange, eventTerms, isWanted } from './event-json.js'
-import { type ApiRequest, type DockerApiDeps, type Route, route, stream } from './route.js'
+import { type ApiRequest, type ApiRoute, type DockerApiDeps, route, stream } from './route.js'
 
 /** In a cluster that never rests, the last try stands, and an event at the seam may come twice. */
 const seamTries = 3
 const retryEveryMs = 500
 
-export function eventRoutes(deps: DockerApiDeps): readonly Route[] {
+export function eventRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
   return [route('GET /events', (request) => openEvents(deps, request))]
 }
 

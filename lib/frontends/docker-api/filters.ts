@@ -3,7 +3,7 @@ import { badRequest } from './errors.js'
 import { compilePattern } from './pattern.js'
 
 /** Each test passes if the client did not send its term. */
-export class Filters<Term extends string = string> {
+export class DockerFilters<Term extends string = string> {
   readonly #terms = new Map<string, readonly string[]>()
   readonly #patterns = new Map<string, readonly ((text: string) => boolean)[]>()
 

@@ -7,9 +7,9 @@ import type { Call } from '../../protocol/contract/call.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import { DockerError } from './errors.js'
 import { compilePattern } from './pattern.js'
-import { type DockerApiDeps, json, type Route, route } from './route.js'
+import { type ApiRoute, type DockerApiDeps, json, route } from './route.js'
 
-export function inventoryRoutes(deps: DockerApiDeps): readonly Route[] {
+export function inventoryRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
   return [
     route('GET /images/json', async ({ query, call }) => {
       const filters = query.filters(['reference', 'dangling', 'label'])

@@ -15,12 +15,12 @@ import {
   networkSpecOf,
   predefinedNetworks,
 } from './network-json.js'
-import { Query } from './query.js'
-import { type ApiRequest, type DockerApiDeps, empty, json, type Route, route } from './route.js'
+import { QueryParams } from './query.js'
+import { type ApiRequest, type ApiRoute, type DockerApiDeps, empty, json, route } from './route.js'
 
 const unitMs: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000 }
 
-export function networkRoutes({ cluster, clock, reads }: DockerApiDeps): readonly Route[] {
+export function networkRoutes({ cluster, clock, reads }: DockerApiDeps): readonly ApiRoute[] {
   /** A network of the cluster hides a predefined one of the same name. */
   async function all(): Promise<readonly DockerNetwork[]> {
     const { items } = await reads.get('networks', () => cluster.networks.list())
@@ -126,5 +126,5 @@ function timeOf(text: string, nowMs: number): number {
   if (/^(?:\d{1,9}[hms]){1,3}$/.test(text))
     return [...text.matchAll(/(\d+)(\w)/g)].reduce((ms, [, count, unit = '']) => ms - Number(count) * (unitMs[unit] ?? 0), nowMs)
   if (/^\d{4}-/.test(text) && !Number.isNaN(Date.parse(text))) return Date.parse(text)
-  return new Query(`until=${encodeURIComponent(text)}`).time('until')?.getTime() ?? 0
+  return new QueryParams(`until=${encodeURIComponent(text)}`).time('until')?.getTime() ?? 0
 }

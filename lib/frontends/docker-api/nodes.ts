@@ -6,7 +6,7 @@ import type { Node } from '../../protocol/contract/nodes.js'
 import { mapOf, string, struct } from './decode.js'
 import { badRequest, outOfSequence, rpcError } from './errors.js'
 import { dockerNodeOf } from './node-json.js'
-import { type ApiRequest, type DockerApiDeps, empty, json, type Route, route } from './route.js'
+import { type ApiRequest, type ApiRoute, type DockerApiDeps, empty, json, route } from './route.js'
 import { labelChange, UpdateQueue } from './services/updates.js'
 import { trustOf } from './trust.js'
 
@@ -14,7 +14,7 @@ import { trustOf } from './trust.js'
 const nodeSpec = struct({ Name: string, Labels: mapOf(string), Role: string, Availability: string })
 const availabilityCalls = { active: 'activate', pause: 'pause', drain: 'drain' } as const
 
-export function nodeRoutes(deps: DockerApiDeps): readonly Route[] {
+export function nodeRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
   const { cluster, reads } = deps
   const readTrust = trustOf(deps)
   const updates = new UpdateQueue()

@@ -11,7 +11,7 @@ import { notFound, outOfSequence, rpcError, unsupported } from './errors.js'
 import { labelsForData } from './generations.js'
 import { usersIn } from './in-use.js'
 import { metaOf } from './meta.js'
-import { type ApiRequest, type DockerApiDeps, empty, json, type Route, route } from './route.js'
+import { type ApiRequest, type ApiRoute, type DockerApiDeps, empty, json, route } from './route.js'
 import { noteFor, sentIn } from './services/sent-note.js'
 import { labelChange, UpdateQueue } from './services/updates.js'
 
@@ -24,11 +24,15 @@ type Payload = Secret & { readonly data?: Uint8Array }
 const listedBytesMax = 16 * 1024 ** 2
 const readsAtOnce = 16
 
-export function payloadRoutes(deps: DockerApiDeps): readonly Route[] {
+export function payloadRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
   return [...routesOf(deps, 'secret', deps.cluster.secrets), ...routesOf(deps, 'config', deps.cluster.configs)]
 }
 
-function routesOf({ cluster, rights, logger }: DockerApiDeps, kind: PayloadKind, payloads: Secrets | Configs): readonly Route[] {
+function routesOf(
+  { cluster, rights, logger }: DockerApiDeps,
+  kind: PayloadKind,
+  payloads: Secrets | Configs,
+): readonly ApiRoute[] {
   const updates = new UpdateQueue()
 
   /** A viewer may list configs, but not get one, because that returns the data. */

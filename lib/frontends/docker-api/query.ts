@@ -1,8 +1,8 @@
 /** The parameters of a URL, read as the engine reads them. Unknown ones are ignored, because dockerode repeats the body there. Pure. */
 import { badRequest } from './errors.js'
-import { Filters } from './filters.js'
+import { DockerFilters } from './filters.js'
 
-export class Query {
+export class QueryParams {
   readonly #params: URLSearchParams
 
   constructor(search: string) {
@@ -36,7 +36,7 @@ export class Query {
   }
 
   /** @throws {DockerError} 400 */
-  filters<const Term extends string>(known: readonly Term[]): Filters<Term> {
-    return new Filters(this.text('filters'), known)
+  filters<const Term extends string>(known: readonly Term[]): DockerFilters<Term> {
+    return new DockerFilters(this.text('filters'), known)
   }
 }

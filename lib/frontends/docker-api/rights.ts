@@ -3,7 +3,7 @@ import { isOneOf } from '../../base/errors.js'
 import { hiddenValue, isPrivateLabel, withoutValues as withoutSpecValues } from '../../model/tenants/hidden.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 
-export interface Rights {
+export interface CallerPermissions {
   /** True for an access key that reaches one namespace. Asking for what it may not have would fill the audit trail. */
   readonly isConfined: boolean
   /** False for a viewer, which gets no values of variables and no data of configs. */
@@ -11,8 +11,8 @@ export interface Rights {
 }
 
 /** The role of a key never changes, so the first response is kept. */
-export function rightsOf(cluster: Cluster): () => Promise<Rights> {
-  let known: Rights | undefined
+export function rightsOf(cluster: Cluster): () => Promise<CallerPermissions> {
+  let known: CallerPermissions | undefined
   return async () => {
     if (known !== undefined) return known
     const key = await cluster.access.self().catch((error: unknown) => {

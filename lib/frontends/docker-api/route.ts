@@ -4,9 +4,9 @@ import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Reader } from './decode.js'
-import type { Query } from './query.js'
-import type { Rights } from './rights.js'
-import type { TaskAddresses } from './services/task-addresses.js'
+import type { QueryParams } from './query.js'
+import type { CallerPermissions } from './rights.js'
+import type { TaskAddressLookup } from './services/task-addresses.js'
 import type { SharedReads } from './shared-reads.js'
 
 /** What all routes of one server share. */
@@ -20,14 +20,14 @@ export interface DockerApiDeps {
   /** Aborts when the server stops. */
   readonly stopping: AbortSignal
   readonly reads: SharedReads
-  readonly addresses: TaskAddresses
-  rights(): Promise<Rights>
+  readonly addresses: TaskAddressLookup
+  rights(): Promise<CallerPermissions>
 }
 
 export interface ApiRequest {
   /** The decoded part of the path that stands for `{id}` or `{name}`. Empty if the route has none. */
   readonly ref: string
-  readonly query: Query
+  readonly query: QueryParams
   /** The minor number of the API version in the path: 41 for `/v1.41/`. Without a prefix, that of the advertised version. */
   readonly minor: number
   /** Aborts when the client has gone, the response has ended, or the server stops. */
@@ -51,13 +51,13 @@ export type ApiResponse =
   | { readonly type: 'stream'; readonly contentType: string; readonly chunks: AsyncIterable<Uint8Array | string> }
   | { readonly type: 'hijack'; readonly contentType: string; run(input: Readable, output: Writable): Promise<void> }
 
-export interface Route {
+export interface ApiRoute {
   /** A method and a path without a version, such as `GET /nodes/{id}`. `{name}` may contain slashes, and `*` is any method. */
   readonly pattern: string
   handle(request: ApiRequest): Promise<ApiResponse>
 }
 
-export function route(pattern: string, handle: Route['handle']): Route {
+export function route(pattern: string, handle: ApiRoute['handle']): ApiRoute {
   return { pattern, handle }
 }
 

@@ -7,14 +7,14 @@ import { inventoryRoutes } from './inventory.js'
 import { networkRoutes } from './networks.js'
 import { nodeRoutes } from './nodes.js'
 import { payloadRoutes } from './payloads.js'
-import type { DockerApiDeps, Route } from './route.js'
+import type { ApiRoute, DockerApiDeps } from './route.js'
 import { serviceRoutes } from './services/services.js'
 import { taskRoutes } from './services/tasks.js'
 import { swarmRoutes } from './swarm.js'
 import { systemRoutes } from './system.js'
 import { unsupportedRoutes } from './unsupported.js'
 
-const resources: readonly ((deps: DockerApiDeps) => readonly Route[])[] = [
+const resources: readonly ((deps: DockerApiDeps) => readonly ApiRoute[])[] = [
   systemRoutes,
   swarmRoutes,
   nodeRoutes,
@@ -30,6 +30,6 @@ const resources: readonly ((deps: DockerApiDeps) => readonly Route[])[] = [
   unsupportedRoutes,
 ]
 
-export function allRoutes(deps: DockerApiDeps): readonly Route[] {
+export function allRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
   return resources.flatMap((routesOf) => routesOf(deps))
 }

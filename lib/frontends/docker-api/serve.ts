@@ -4,16 +4,16 @@ import type { Server } from 'node:http'
 import { resolve } from 'node:path'
 import { copyInput } from '../../base/copy.js'
 import type { Logger } from '../../base/logger.js'
-import { guarded, invalidLoggerMessage, isLogger, stderrLogger } from '../../base/loggers.js'
+import { invalidLoggerMessage, isLogger, safeLogger, stderrLogger } from '../../base/loggers.js'
 import { systemClock } from '../../base/system.js'
 import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { serveRequests } from './http/exchange.js'
-import { type DockerApiTls, type Listener, listenOnPort, listenOnSocket } from './http/listen.js'
+import { type ApiListener, type DockerApiTls, listenOnPort, listenOnSocket } from './http/listen.js'
 import { rightsOf } from './rights.js'
 import type { DockerApiDeps } from './route.js'
 import { allRoutes } from './routes.js'
-import { TaskAddresses } from './services/task-addresses.js'
+import { TaskAddressLookup } from './services/task-addresses.js'
 import { SharedReads } from './shared-reads.js'
 
 /** Where the API is served: on `path`, or on `listen` with `tls`. */
@@ -64,7 +64,7 @@ export async function serveDockerApi(cluster: Cluster, inputOptions: DockerApiOp
     node: o?.node === null ? undefined : (o?.node ?? (cluster as { readonly id?: string }).id),
     cluster,
     clock: systemClock,
-    logger: o?.logger === undefined ? stderrLogger() : guarded(o.logger),
+    logger: o?.logger === undefined ? stderrLogger() : safeLogger(o.logger),
     stopping: over.signal,
   })
   try {
@@ -85,10 +85,10 @@ export async function serveDockerApi(cluster: Cluster, inputOptions: DockerApiOp
 /** @internal */
 export function dockerApiDeps(input: Pick<DockerApiDeps, 'cluster' | 'node' | 'clock' | 'logger' | 'stopping'>): DockerApiDeps {
   const { cluster, clock, stopping } = input
-  return { ...input, reads: new SharedReads(clock, stopping), rights: rightsOf(cluster), addresses: new TaskAddresses(input) }
+  return { ...input, reads: new SharedReads(clock, stopping), rights: rightsOf(cluster), addresses: new TaskAddressLookup(input) }
 }
 
-function listenAt({ path, listen, tls }: DockerApiOptions, serve: (server: Server) => void): Promise<Listener> {
+function listenAt({ path, listen, tls }: DockerApiOptions, serve: (server: Server) => void): Promise<ApiListener> {
   if (typeof path === 'string' && path !== '' && listen === undefined && tls === undefined)
     return listenOnSocket(resolve(path), serve)
   if (typeof listen === 'string' && path === undefined && tls !== undefined) return listenOnPort(listen, tls, serve)

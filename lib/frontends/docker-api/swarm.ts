@@ -8,7 +8,7 @@ import type { Node } from '../../protocol/contract/nodes.js'
 import type { Status } from '../../protocol/contract/status.js'
 import { serverVersion } from './meta.js'
 import { hostOf, platformOf, plugins } from './node-json.js'
-import { type DockerApiDeps, json, type Route, route } from './route.js'
+import { type ApiRoute, type DockerApiDeps, json, route } from './route.js'
 import { trustOf } from './trust.js'
 
 const nanosInMs = 1e6
@@ -24,7 +24,7 @@ const swarmSpec = {
   EncryptionConfig: { AutoLockManagers: false },
 }
 
-export function swarmRoutes(deps: DockerApiDeps): readonly Route[] {
+export function swarmRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
   const { cluster, clock, reads, rights } = deps
   const readTrust = trustOf(deps)
 

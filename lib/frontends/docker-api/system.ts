@@ -1,7 +1,7 @@
 /** `/_ping` and `/version`, which respond without the cluster. */
 import { releaseVersion } from '../../base/version.js'
 import { apiMinor, serverVersion } from './meta.js'
-import { type ApiResponse, type Route, route } from './route.js'
+import { type ApiResponse, type ApiRoute, route } from './route.js'
 
 const pong: ApiResponse = {
   type: 'whole',
@@ -31,7 +31,7 @@ const version = {
   ...details,
 }
 
-export function systemRoutes(): readonly Route[] {
+export function systemRoutes(): readonly ApiRoute[] {
   return [
     route('GET /_ping', async () => pong),
     route('HEAD /_ping', async () => pong),

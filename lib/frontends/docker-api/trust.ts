@@ -10,7 +10,7 @@ interface TlsInfo {
   readonly CertIssuerPublicKey?: string
 }
 
-export interface Trust {
+export interface SwarmTlsInfo {
   readonly ofCluster: TlsInfo
   readonly isRotating: boolean
   ofNode(node: { readonly id: string; readonly name: string }): TlsInfo
@@ -19,9 +19,9 @@ export interface Trust {
 /** Every list of nodes needs the roots, and they change once in years. A rotation shows at most this much later. */
 const cacheMs = 5_000
 
-export function trustOf({ cluster, clock, rights, reads }: DockerApiDeps): () => Promise<Trust> {
-  let cached: { readonly trust: Trust; readonly untilMs: number } | undefined
-  const read = async (): Promise<Trust> => {
+export function trustOf({ cluster, clock, rights, reads }: DockerApiDeps): () => Promise<SwarmTlsInfo> {
+  let cached: { readonly trust: SwarmTlsInfo; readonly untilMs: number } | undefined
+  const read = async (): Promise<SwarmTlsInfo> => {
     const authority = (await rights()).isConfined
       ? undefined
       : await cluster.ca.show({ certificates: true }).catch((error: unknown) => {
@@ -34,7 +34,7 @@ export function trustOf({ cluster, clock, rights, reads }: DockerApiDeps): () =>
   return async () => (cached !== undefined && clock.now() < cached.untilMs ? cached.trust : await reads.get('trust', read))
 }
 
-function trustIn(authority: CertificateAuthority | undefined): Trust {
+function trustIn(authority: CertificateAuthority | undefined): SwarmTlsInfo {
   const [newest = {}, older = {}] = (authority?.roots ?? []).map(({ certificate }) => (certificate ? tlsInfoOf(certificate) : {}))
   const waiting = new Set(authority?.waitingFor)
   return {

@@ -1,6 +1,6 @@
 /** The paths that skein does not serve, each with the command to use instead. */
 import { DockerError, unsupported } from './errors.js'
-import { json, type Route, route } from './route.js'
+import { type ApiRoute, json, route } from './route.js'
 
 /** For these, the status and the beginning of the text are those of an engine that is a swarm's manager. */
 const ofSwarm: readonly (readonly [pattern: string, status: number, message: string])[] = [
@@ -68,8 +68,8 @@ const rejected: readonly (readonly [patterns: string, what: string, instead: str
   ['GET /system/df', 'disk usage', 'use `skein volume ls` and `skein image ls`'],
 ]
 
-export function unsupportedRoutes(): readonly Route[] {
-  const rejectingRoute = (pattern: string, error: () => DockerError): Route => route(pattern, () => Promise.reject(error()))
+export function unsupportedRoutes(): readonly ApiRoute[] {
+  const rejectingRoute = (pattern: string, error: () => DockerError): ApiRoute => route(pattern, () => Promise.reject(error()))
   return [
     // `docker inspect NAME` tries each kind of object in turn, and only a 404 lets it go on.
     rejectingRoute(

@@ -1,16 +1,20 @@
 /** Autoscalers and disruption budgets. */
 
 import { seconds } from '../../runtime/drivers/kubernetes/pod-names.js'
-import type { App, Draft, Kind } from './draft.js'
+import type { ExportDraft, ExportedService, KubeKind } from './draft.js'
 
 /** The longest stabilisation window that Kubernetes takes. */
 const windowSecondsMax = 3_600
 
-export function hasAutoscaler(app: App): boolean {
+export function hasAutoscaler(app: ExportedService): boolean {
   return metricsOf(app).length > 0
 }
 
-export function addAutoscaler(draft: Draft, app: App, target: { readonly kind: Kind; readonly name: string }): void {
+export function addAutoscaler(
+  draft: ExportDraft,
+  app: ExportedService,
+  target: { readonly kind: KubeKind; readonly name: string },
+): void {
   const { autoscale } = app.spec
   if (autoscale === undefined) return
   const { min, max, downAfterMs } = autoscale
@@ -25,7 +29,7 @@ export function addAutoscaler(draft: Draft, app: App, target: { readonly kind: K
   else draft.note(app, 'autoscale', 'no target is left, so the number of pods is fixed')
 }
 
-function metricsOf({ spec }: App): readonly object[] {
+function metricsOf({ spec }: ExportedService): readonly object[] {
   const { cpu, memory, requestsPerSecond, metric } = spec.autoscale ?? {}
   const resource = (name: string, percent: number | undefined) =>
     percent === undefined
@@ -44,7 +48,7 @@ function metricsOf({ spec }: App): readonly object[] {
   ].flat()
 }
 
-export function addBudget(draft: Draft, app: App): void {
+export function addBudget(draft: ExportDraft, app: ExportedService): void {
   const minAvailable = app.spec.availability?.minRunning
   if (!minAvailable) return
   const spec = { minAvailable, selector: { matchLabels: draft.labels(app.name) } }

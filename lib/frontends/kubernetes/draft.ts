@@ -4,7 +4,7 @@ import type { ResolvedServiceSpec, ServiceSpec } from '../../model/spec/service.
 import type { SpecPromises } from '../../model/spec/spec-promises.js'
 import { isLabelValue, plainName } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
-import type { ExportInput, ExportNote, Manifest } from './input.js'
+import type { ExportInput, ExportNote, KubeManifest } from './input.js'
 
 const apiVersions = {
   ConfigMap: 'v1',
@@ -20,10 +20,10 @@ const apiVersions = {
   PodDisruptionBudget: 'policy/v1',
 } as const
 
-export type Kind = keyof typeof apiVersions
+export type KubeKind = keyof typeof apiVersions
 
 /** One service of the stack. */
-export interface App {
+export interface ExportedService {
   /** Its name in Kubernetes. */
   readonly name: string
   readonly spec: ServiceSpec
@@ -33,9 +33,9 @@ export interface App {
   readonly isJob: boolean
 }
 
-export class Draft {
+export class ExportDraft {
   readonly input: ExportInput
-  readonly manifests: Manifest[] = []
+  readonly manifests: KubeManifest[] = []
   readonly commands: string[] = []
   readonly #notes = new Map<string, ExportNote>()
   readonly #taken = new Set<string>()
@@ -55,14 +55,14 @@ export class Draft {
   }
 
   /** Takes the nearest valid name that no other object of this kind has. */
-  take(kind: Kind | 'Secret', wanted: string, charsMax = 63): string {
+  take(kind: KubeKind | 'Secret', wanted: string, charsMax = 63): string {
     let name = plainName(wanted, charsMax)
     for (let count = 2; this.isTaken(kind, name); count++) name = `${plainName(wanted, charsMax - `-${count}`.length)}-${count}`
     this.#taken.add(`${kind}/${name}`)
     return name
   }
 
-  isTaken(kind: Kind | 'Secret', name: string): boolean {
+  isTaken(kind: KubeKind | 'Secret', name: string): boolean {
     return this.#taken.has(`${kind}/${name}`)
   }
 
@@ -76,7 +76,7 @@ export class Draft {
   }
 
   add(
-    kind: Kind,
+    kind: KubeKind,
     head: { name: string; of?: string; annotations?: Texts | undefined; comment?: string | undefined },
     body: object,
   ): void {
@@ -85,7 +85,7 @@ export class Draft {
     this.manifests.push({ object: { apiVersion: apiVersions[kind], kind, metadata, ...body }, comment })
   }
 
-  note({ spec }: Pick<App, 'spec'>, path: string, why: string): undefined {
+  note({ spec }: Pick<ExportedService, 'spec'>, path: string, why: string): undefined {
     this.#notes.set(`${spec.name} ${path} ${why}`, { service: spec.name, path, why })
   }
 }

@@ -11,25 +11,25 @@ import { withPorts } from '../../model/traffic/resolve-ports.js'
 import { podGapsOf } from '../../runtime/drivers/kubernetes/pod-gaps.js'
 import { plainName } from '../../runtime/drivers/kubernetes/pod-names.js'
 import { addAutoscaler, addBudget } from './autoscale.js'
-import { type App, Draft } from './draft.js'
+import { ExportDraft, type ExportedService } from './draft.js'
 import { specGapsOf } from './field-mapping.js'
 import { imagesOf } from './images.js'
 import { addIngress } from './ingress.js'
 import type { ExportInput, StackExport } from './input.js'
 import { addPreDeploy } from './jobs.js'
-import { Payloads } from './payloads.js'
-import { Services } from './services.js'
-import { Storage } from './storage.js'
+import { PayloadExporter } from './payloads.js'
+import { ServiceExporter } from './services.js'
+import { StorageExporter } from './storage.js'
 import { addWorkload } from './workload.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if an image needs a registry, ERR_SKEIN_INVALID_STACK if no service has an image,
  * or if a command holds a secret */
 export function exportStack(input: ExportInput): StackExport {
-  const draft = new Draft(input)
+  const draft = new ExportDraft(input)
   const apps = appsOf(draft)
-  const payloads = new Payloads(draft)
-  const storage = new Storage(draft, apps, payloads)
-  const services = new Services(draft, apps)
+  const payloads = new PayloadExporter(draft)
+  const storage = new StorageExporter(draft, apps, payloads)
+  const services = new ServiceExporter(draft, apps)
   const parts = {
     draft,
     payloads,
@@ -51,7 +51,7 @@ export function exportStack(input: ExportInput): StackExport {
 }
 
 /** A variable or a file can move to a Secret. A command or a label cannot, and would publish the value. */
-function rejectSecrets({ input }: Draft, { spec }: App): void {
+function rejectSecrets({ input }: ExportDraft, { spec }: ExportedService): void {
   const { command, container, health, ready } = spec.task
   const texts = {
     command: [...(command ?? []), ...(container?.entrypoint ?? [])],
@@ -66,7 +66,7 @@ function rejectSecrets({ input }: Draft, { spec }: App): void {
   throw new SkeinError('ERR_SKEIN_INVALID_STACK', message, { file: input.stack })
 }
 
-function appsOf(draft: Draft): readonly App[] {
+function appsOf(draft: ExportDraft): readonly ExportedService[] {
   const { stack, services, exposed } = draft.input
   const specs = services.filter(
     (spec) =>

@@ -4,11 +4,11 @@ import { posix } from 'node:path'
 import { commandText } from '../../base/text/command-text.js'
 import { parseImage, readImage } from '../../model/data/image.js'
 import { invalidOption } from '../../model/options.js'
-import type { App, Draft } from './draft.js'
+import type { ExportDraft, ExportedService } from './draft.js'
 import type { ImageBuild } from './input.js'
 
 /** Maps each such image to its name in the registry, and adds the commands that put it there. */
-export function imagesOf(draft: Draft, apps: readonly App[]): ReadonlyMap<string, string> {
+export function imagesOf(draft: ExportDraft, apps: readonly ExportedService[]): ReadonlyMap<string, string> {
   const builds = new Map(draft.input.builds?.map((build) => [build.service, build]))
   const registry = draft.input.registry?.replace(/\/$/, '')
   if (registry !== undefined && readImage(`${registry}/image`) === undefined)
@@ -43,7 +43,7 @@ export function imagesOf(draft: Draft, apps: readonly App[]): ReadonlyMap<string
 }
 
 /** An argument that looks like a secret takes its value from the shell. */
-function buildCommand(draft: Draft, build: ImageBuild, image: string): string {
+function buildCommand(draft: ExportDraft, build: ImageBuild, image: string): string {
   const {
     service: _,
     context,

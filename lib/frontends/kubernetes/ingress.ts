@@ -4,10 +4,15 @@ import { isIP } from 'node:net'
 import { isBelow, type ResolvedRoute, sharesHost } from '../../model/traffic/http-route.js'
 import { isGuarded } from '../../model/traffic/route-options.js'
 import { isDnsName, plainName, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
-import type { App, Draft } from './draft.js'
-import type { Payloads } from './payloads.js'
+import type { ExportDraft, ExportedService } from './draft.js'
+import type { PayloadExporter } from './payloads.js'
 
-export function addIngress(draft: Draft, app: App, apps: readonly App[], payloads: Payloads): void {
+export function addIngress(
+  draft: ExportDraft,
+  app: ExportedService,
+  apps: readonly ExportedService[],
+  payloads: PayloadExporter,
+): void {
   const { routes = [], ports = [] } = app.resolved
   // A service with the same image answers the same paths.
   const alike = apps.flatMap(({ resolved }) => (resolved.task.image === app.resolved.task.image && resolved.routes) || [])

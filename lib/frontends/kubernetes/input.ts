@@ -65,7 +65,7 @@ export interface KubeObject {
   readonly [member: string]: unknown
 }
 
-export interface Manifest {
+export interface KubeManifest {
   readonly object: KubeObject
   /** Explains a choice to the reader of the YAML. */
   readonly comment?: string | undefined
@@ -73,7 +73,7 @@ export interface Manifest {
 
 export interface StackExport {
   readonly stack: string
-  readonly manifests: readonly Manifest[]
+  readonly manifests: readonly KubeManifest[]
   /** Shell commands to run before `kubectl apply`. They push images and create Secrets. */
   readonly commands: readonly string[]
   readonly notes: readonly ExportNote[]

@@ -5,10 +5,10 @@ import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
 import { specFields } from '../../model/spec/spec-fields.js'
 import { plainName, seconds } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
-import type { App, Draft, Kind } from './draft.js'
+import type { ExportDraft, ExportedService, KubeKind } from './draft.js'
 import { annotationsFrom } from './labels.js'
 import { digestOf } from './payloads.js'
-import { type Parts, podTemplateOf } from './pod-template.js'
+import { type ExportParts, podTemplateOf } from './pod-template.js'
 import { scheduleOf } from './schedule.js'
 
 /** Kubernetes' default. Its delays add up to about five minutes, in which the job's dependencies can start. */
@@ -16,7 +16,7 @@ const patientRetries = 6
 const cronJobNameCharsMax = 52
 const daySeconds = 86_400
 
-export function addJob(parts: Parts, app: App): { kind: Kind; name: string } {
+export function addJob(parts: ExportParts, app: ExportedService): { kind: KubeKind; name: string } {
   const { draft } = parts
   const { mode, restart } = app.resolved
   const { schedule, deadlineMs } = mode
@@ -49,14 +49,14 @@ export function addJob(parts: Parts, app: App): { kind: Kind; name: string } {
   return { kind: 'CronJob', name }
 }
 
-function addVersioned(draft: Draft, app: App, spec: object, annotations?: Texts): string {
+function addVersioned(draft: ExportDraft, app: ExportedService, spec: object, annotations?: Texts): string {
   const name = draft.take('Job', `${plainName(app.name, 54)}-${digestOf(spec).slice(0, 8)}`)
   const comment = 'A Job cannot be changed, so its name ends with a digest. Each new version of the pod runs as a new Job.'
   draft.add('Job', { name, of: app.name, annotations, comment }, { spec })
   return name
 }
 
-export function addPreDeploy(parts: Parts, owner: App): void {
+export function addPreDeploy(parts: ExportParts, owner: ExportedService): void {
   const { draft } = parts
   const { preDeploy } = owner.spec
   if (preDeploy === undefined) return

@@ -4,9 +4,14 @@ import { builtContainerLabel } from '../../model/spec/built-container.js'
 import { isPrivateLabel } from '../../model/tenants/hidden.js'
 import { annotationsOf, isLabelKey } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
-import type { App, Draft } from './draft.js'
+import type { ExportDraft, ExportedService } from './draft.js'
 
-export function annotationsFrom(draft: Draft, app: App, labels: Texts | undefined, at: string): Texts | undefined {
+export function annotationsFrom(
+  draft: ExportDraft,
+  app: ExportedService,
+  labels: Texts | undefined,
+  at: string,
+): Texts | undefined {
   const own = Object.entries(labels ?? {}).filter(([key]) => !key.startsWith('com.docker.stack.') && key !== builtContainerLabel)
   const retained = own.filter(([key]) => !/^traefik\./i.test(key) && !isPrivateLabel(key))
   if (retained.length < own.length) draft.note(app, at, `Traefik's labels are left out; ${mappingOfRoutes(app)}`)
@@ -16,7 +21,7 @@ export function annotationsFrom(draft: Draft, app: App, labels: Texts | undefine
 }
 
 /** Only a spec that another client has written has a `note`. */
-function mappingOfRoutes({ promises, spec }: App): string {
+function mappingOfRoutes({ promises, spec }: ExportedService): string {
   if (promises.routes.length > 0) return 'the routes that skein reads in them become an Ingress'
   const hint = "; a deploy by Docker's client makes none, so export the stack file with -c"
   return `the service gets no Ingress, because it has no routes${spec.note === undefined ? '' : hint}`

@@ -1,10 +1,10 @@
 /** Finds the addresses, such as `app:3000`, in a stack's variables, commands and files. */
 
 import type { Protocol } from '../../model/traffic/port.js'
-import type { App, Draft } from './draft.js'
+import type { ExportDraft, ExportedService } from './draft.js'
 
 /** How the stack refers to one host. */
-export interface Mention {
+export interface HostMention {
   readonly ports: { readonly port: number; readonly protocol: Protocol }[]
   /** The ports that URLs without a port imply. */
   readonly implied: Set<number>
@@ -26,8 +26,8 @@ const address = /(?<![-\w.])(?:([a-z]\w{0,20}):\/\/(?:[^\s/@]{0,200}@)?)?([-\w.]
 const hostVariable = /HOST|ADDR|SERVER|ENDPOINT/i
 
 /** By host, in lower case. Every word counts as a host. */
-export function mentionsIn({ input }: Draft, apps: readonly App[]): ReadonlyMap<string, Mention> {
-  const mentions = new Map<string, Mention>()
+export function mentionsIn({ input }: ExportDraft, apps: readonly ExportedService[]): ReadonlyMap<string, HostMention> {
+  const mentions = new Map<string, HostMention>()
   const files = [
     ...input.configs.values(),
     ...[...(input.paths?.values() ?? [])].flatMap((path) => path.files?.map(({ data }) => data) ?? []),

@@ -4,7 +4,7 @@ import { posix } from 'node:path'
 import { literal, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
 import { numericId } from '../../runtime/drivers/kubernetes/pod-security.js'
 import type { Container } from '../../runtime/drivers/kubernetes/pod-types.js'
-import type { App, Draft } from './draft.js'
+import type { ExportDraft, ExportedService } from './draft.js'
 import type { DataFolder } from './storage.js'
 
 /** Kubernetes adds a pod's `fsGroup` to the groups of its user, so any number serves a user that only the image knows. */
@@ -15,7 +15,7 @@ const confined = { capabilities: { drop: ['ALL'] }, allowPrivilegeEscalation: fa
 const asRoot = { ...confined, runAsUser: 0, capabilities: { drop: ['ALL'], add: ['CHOWN'] } }
 
 /** The members of the pod's security context that open its claims to its user. */
-export function claimAccessOf(draft: Draft, app: App, folders: readonly DataFolder[]): object | undefined {
+export function claimAccessOf(draft: ExportDraft, app: ExportedService, folders: readonly DataFolder[]): object | undefined {
   const { uid, gid } = idsOf(app)
   const claims = folders.filter((each) => each.isClaim && (uid !== undefined || !each.mount.readOnly || ownerOf(each)))
   const fsGroup = !uid && !gid && hasPrivateFile(app) ? undefined : (groupOf(claims) ?? (uid === undefined ? anyGroup : 0))
@@ -34,7 +34,12 @@ export function claimAccessOf(draft: Draft, app: App, folders: readonly DataFold
  * The owner makes its folder in a claim, which Pod Security allows. Every pod of the claim does that in the owner's name, because
  * the kubelet would make the folder for root. `fsGroup` does not apply to a node's folder, so that needs root.
  */
-export function initContainersOf(draft: Draft, app: App, folders: readonly DataFolder[], main: Container): object[] | undefined {
+export function initContainersOf(
+  draft: ExportDraft,
+  app: ExportedService,
+  folders: readonly DataFolder[],
+  main: Container,
+): object[] | undefined {
   const steps = new Map<string, { command: readonly string[]; securityContext: object; mounts: DataFolder['mount'][] }>()
   for (const folder of folders) {
     const { uid, gid = uid } = folder.isClaim ? (ownerOf(folder) ?? {}) : folder.mount.readOnly ? {} : idsOf(app)
@@ -70,11 +75,11 @@ function groupOf(claims: readonly DataFolder[]): number | undefined {
 }
 
 /** `fsGroup` opens secrets and configs to the group too. */
-function hasPrivateFile({ resolved: { task } }: App): boolean {
+function hasPrivateFile({ resolved: { task } }: ExportedService): boolean {
   return [...task.secrets, ...task.configs].some(({ mode = 0o444, uid, gid }) => !(mode & 0o040 || uid || gid))
 }
 
-function idsOf({ resolved }: App): { readonly uid: number | undefined; readonly gid: number | undefined } {
+function idsOf({ resolved }: ExportedService): { readonly uid: number | undefined; readonly gid: number | undefined } {
   const [uid, gid = uid] = resolved.task.container?.user?.split(':').map(numericId) ?? []
   return { uid, gid }
 }

@@ -7,7 +7,7 @@ import { commandText } from '../../base/text/command-text.js'
 import type { PayloadKind } from '../../model/data/payload.js'
 import type { PayloadLocation } from '../../runtime/drivers/kubernetes/pod.js'
 import { unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
-import type { App, Draft } from './draft.js'
+import type { ExportDraft, ExportedService } from './draft.js'
 import type { LocalFile } from './input.js'
 
 /** `kubectl apply` copies an object into an annotation, which holds 256 KiB. The object's metadata needs the rest. */
@@ -20,8 +20,8 @@ export interface FilesSource {
   readonly key: string | undefined
 }
 
-export class Payloads {
-  readonly #draft: Draft
+export class PayloadExporter {
+  readonly #draft: ExportDraft
   readonly #locations = new Map<string, PayloadLocation>()
   readonly #folders = new Map<string, FilesSource>()
   readonly #certificates = new Map<string, string>()
@@ -29,11 +29,11 @@ export class Payloads {
   readonly #digests = new Map<string, string>()
   readonly #variables = new Map<string, string>()
 
-  constructor(draft: Draft) {
+  constructor(draft: ExportDraft) {
     this.#draft = draft
   }
 
-  locationOf(app: App, kind: PayloadKind, name: string, target: string): PayloadLocation {
+  locationOf(app: ExportedService, kind: PayloadKind, name: string, target: string): PayloadLocation {
     const location =
       this.#locations.get(`${kind} ${name}`) ?? (kind === 'secret' ? this.#secret(kind, name) : this.#config(app, name, target))
     this.#locations.set(`${kind} ${name}`, location)
@@ -53,7 +53,7 @@ export class Payloads {
   }
 
   /** The name of a Secret that holds these variables. A service and its pre-deploy command share one if they can. */
-  variables(app: App, names: readonly string[]): string {
+  variables(app: ExportedService, names: readonly string[]): string {
     const id = JSON.stringify([app.spec.name, names])
     const known = this.#variables.get(id)
     if (known !== undefined) return known
@@ -66,7 +66,7 @@ export class Payloads {
   }
 
   /** Files of the stack's directory. They become a Secret if one is an env file, or holds a private key or a secret. */
-  folder(app: App, at: string, displayPath: string, files: readonly LocalFile[]): FilesSource {
+  folder(app: ExportedService, at: string, displayPath: string, files: readonly LocalFile[]): FilesSource {
     const known = this.#folders.get(displayPath)
     if (known !== undefined) return known
     const keys = new Set<string>()
@@ -96,7 +96,7 @@ export class Payloads {
   }
 
   /** A path that was sent to a running stack. The export lacks its files, so the user creates the ConfigMap. */
-  sent(app: App, at: string, path: string, isFile: boolean): FilesSource {
+  sent(app: ExportedService, at: string, path: string, isFile: boolean): FilesSource {
     const draft = this.#draft
     const name = this.#folders.get(path)?.name ?? draft.take('ConfigMap', `${app.name}-${posix.basename(path)}`)
     const key = isFile ? keyOf(posix.basename(path)) : undefined
@@ -139,7 +139,7 @@ export class Payloads {
     return origin !== undefined && 'file' in origin ? origin.file : `path/to/${this.#draft.short(name)}`
   }
 
-  #config(app: App, input: string, target: string): PayloadLocation {
+  #config(app: ExportedService, input: string, target: string): PayloadLocation {
     const draft = this.#draft
     const data = draft.input.configs.get(input)
     if (data !== undefined && this.#isSecret(data)) {
@@ -152,7 +152,12 @@ export class Payloads {
     return { kind: 'ConfigMap', name, key }
   }
 
-  #addMap(app: App, at: string, name: string, files: readonly { readonly key: string; readonly data: Uint8Array }[]): void {
+  #addMap(
+    app: ExportedService,
+    at: string,
+    name: string,
+    files: readonly { readonly key: string; readonly data: Uint8Array }[],
+  ): void {
     const encoded = (encoding: 'utf8' | 'base64') => {
       const fitting = files.filter(({ data }) => (isUtf8(data) && !data.includes(0)) === (encoding === 'utf8'))
       return unlessEmpty(Object.fromEntries(fitting.map(({ key, data }) => [key, Buffer.from(data).toString(encoding)])))

@@ -3,7 +3,7 @@
 import { type Attribute, parseConstraints, parseSpread } from '../../model/spec/constraints.js'
 import { isLabelKey, isLabelValue, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
-import type { App, Draft } from './draft.js'
+import type { ExportDraft, ExportedService } from './draft.js'
 
 const hostname = 'kubernetes.io/hostname'
 const nodeLabels = {
@@ -16,7 +16,12 @@ const nodeLabels = {
 }
 
 /** @param beside The labels of the pods with which this pod shares a claim. */
-export function placementOf(draft: Draft, app: App, apps: ReadonlyMap<string, App>, beside: Texts | undefined): object {
+export function placementOf(
+  draft: ExportDraft,
+  app: ExportedService,
+  apps: ReadonlyMap<string, ExportedService>,
+  beside: Texts | undefined,
+): object {
   const { spread, maxPerNode, with: partners = [], apartFrom = [] } = app.resolved.placement
   const labelsOf = (names: readonly string[], at: string): Texts[] =>
     names.flatMap((name): Texts[] => {
@@ -50,7 +55,7 @@ export function placementOf(draft: Draft, app: App, apps: ReadonlyMap<string, Ap
   }
 }
 
-function expressionsOf(draft: Draft, app: App): readonly object[] {
+function expressionsOf(draft: ExportDraft, app: ExportedService): readonly object[] {
   return parseConstraints(app.resolved.placement.constraints).flatMap(({ text, attribute, equal, value: lower }) => {
     const key = keyOf(attribute)
     // Kubernetes compares labels with their case.

@@ -4,24 +4,24 @@ import { posix } from 'node:path'
 import { podSpecOf } from '../../runtime/drivers/kubernetes/pod.js'
 import { unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { Volume, VolumeMount } from '../../runtime/drivers/kubernetes/pod-types.js'
-import type { App, Draft } from './draft.js'
+import type { ExportDraft, ExportedService } from './draft.js'
 import { annotationsFrom } from './labels.js'
 import { claimAccessOf, initContainersOf } from './ownership.js'
-import type { Payloads } from './payloads.js'
+import type { PayloadExporter } from './payloads.js'
 import { placementOf } from './placement.js'
 import { probesOf } from './probes.js'
-import type { Storage } from './storage.js'
+import type { StorageExporter } from './storage.js'
 import { variablesOf } from './variables.js'
 
 /** What all services of an export share. */
-export interface Parts {
-  readonly draft: Draft
-  readonly payloads: Payloads
-  readonly storage: Storage
+export interface ExportParts {
+  readonly draft: ExportDraft
+  readonly payloads: PayloadExporter
+  readonly storage: StorageExporter
   /** The names that built images have in the registry. */
   readonly images: ReadonlyMap<string, string>
   /** By their names in skein. */
-  readonly apps: ReadonlyMap<string, App>
+  readonly apps: ReadonlyMap<string, ExportedService>
 }
 
 export interface PodTemplate {
@@ -30,7 +30,7 @@ export interface PodTemplate {
 }
 
 /** @param owner The service whose mounts the pod gets. It differs from `app` for a pre-deploy command. */
-export function podTemplateOf(parts: Parts, app: App, restartPolicy?: string, owner = app): PodTemplate {
+export function podTemplateOf(parts: ExportParts, app: ExportedService, restartPolicy?: string, owner = app): PodTemplate {
   const { draft, payloads, storage, images, apps } = parts
   const { task } = app.resolved
   const {
@@ -91,7 +91,12 @@ export function podTemplateOf(parts: Parts, app: App, restartPolicy?: string, ow
 }
 
 /** Within the folder of a ConfigMap or a Secret, the kubelet makes every mount point a directory. */
-function reportNestedFiles(draft: Draft, app: App, volumes: readonly Volume[], mounts: readonly VolumeMount[] = []): void {
+function reportNestedFiles(
+  draft: ExportDraft,
+  app: ExportedService,
+  volumes: readonly Volume[],
+  mounts: readonly VolumeMount[] = [],
+): void {
   const projected = mounts.filter(({ name }) => volumes.some((each) => each.name === name && (each.configMap ?? each.secret)))
   for (const { mountPath: file } of projected.filter(({ subPath }) => subPath)) {
     const folder = projected.find(({ mountPath }) => file.startsWith(posix.join(mountPath, '/')))?.mountPath

@@ -1,8 +1,8 @@
 /** Prints an export as YAML documents. */
 
 import { Document, isSeq, Scalar, visit, type YAMLSeq } from 'yaml'
-import { visible } from '../../base/text/visible.js'
-import type { Manifest, StackExport } from './input.js'
+import { escapeControls } from '../../base/text/escape-controls.js'
+import type { KubeManifest, StackExport } from './input.js'
 
 const invisible = /[\x7f-\x9f\p{Cf}\p{Zl}\p{Zp}\ufffe\uffff]/gu
 
@@ -12,7 +12,7 @@ export function printManifests({ stack, manifests, commands }: StackExport): str
   return head + manifests.map(printOne).join('')
 }
 
-function printOne({ object, comment }: Manifest): string {
+function printOne({ object, comment }: KubeManifest): string {
   // Kubernetes reads YAML 1.1, in which an unquoted `yes` is a boolean.
   const document = new Document(object, { aliasDuplicateObjects: false, compat: 'yaml-1.1' })
   visit(document, {
@@ -51,5 +51,5 @@ function escaped(character: string): string {
 }
 
 function comments(lines: readonly string[]): string {
-  return lines.map((line) => `# ${visible(line).replace(invisible, escaped)}\n`).join('')
+  return lines.map((line) => `# ${escapeControls(line).replace(invisible, escaped)}\n`).join('')
 }

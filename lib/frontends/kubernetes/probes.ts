@@ -2,9 +2,9 @@
 
 import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../../model/spec/health.js'
 import { literal, seconds } from '../../runtime/drivers/kubernetes/pod-names.js'
-import type { App, Draft } from './draft.js'
+import type { ExportDraft, ExportedService } from './draft.js'
 
-export function probesOf(draft: Draft, app: App): object {
+export function probesOf(draft: ExportDraft, app: ExportedService): object {
   const { health = { disabled: true }, ready } = app.resolved.task
   const readinessProbe = ready && { ...actionOf(app, ready), ...timesOf({ ...readyDefaults, ...ready }) }
   if (health.disabled) return { readinessProbe }
@@ -32,7 +32,7 @@ function timesOf({ intervalMs, timeoutMs, retries }: { intervalMs: number; timeo
   return { periodSeconds: seconds(intervalMs), timeoutSeconds: seconds(timeoutMs), failureThreshold: retries }
 }
 
-function actionOf({ resolved }: App, { command, http, tcp }: HealthCheck): object | undefined {
+function actionOf({ resolved }: ExportedService, { command, http, tcp }: HealthCheck): object | undefined {
   if (command !== undefined) return { exec: { command: command.map(literal) } }
   const declaredPort = (http ?? tcp)?.port
   const listed = resolved.ports?.find(

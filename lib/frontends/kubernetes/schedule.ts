@@ -1,14 +1,18 @@
 /** Translates a schedule. A CronJob takes five plain fields, in which Sunday is 0. */
 
 import type { ResolvedSchedule } from '../../model/spec/mode.js'
-import type { App, Draft } from './draft.js'
+import type { ExportDraft, ExportedService } from './draft.js'
 
 const named = /^@(?:yearly|annually|monthly|weekly|daily|midnight|hourly)$/
 const wellSpelled = /^[A-Z][a-z]+(?:[/_][A-Z][a-z]+)+$/
 const value = '(?:\\d+|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC|SUN|MON|TUE|WED|THU|FRI|SAT)'
 const itemForm = new RegExp(`^(?:\\*|${value}(?:-${value})?)(?:/\\d+)?$`)
 
-export function scheduleOf(draft: Draft, app: App, { cron, timezone, overlap, suspended }: ResolvedSchedule): object {
+export function scheduleOf(
+  draft: ExportDraft,
+  app: ExportedService,
+  { cron, timezone, overlap, suspended }: ResolvedSchedule,
+): object {
   const fields = cron.trim().toUpperCase().replaceAll('?', '*').split(/\s+/)
   const second = fields.length === 6 ? fields.shift() : '0'
   const schedule = named.test(cron.trim().toLowerCase()) ? cron.trim().toLowerCase() : fiveFields(fields)

@@ -8,8 +8,8 @@ import { hasTemplate } from '../../model/tasks/task-templates.js'
 import { updateOrderOf } from '../../model/tasks/update-order.js'
 import type { Protocol, ResolvedPort } from '../../model/traffic/port.js'
 import { isDnsLabel, plainName, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
-import type { App, Draft } from './draft.js'
-import { type Mention, mentionsIn } from './mentions.js'
+import type { ExportDraft, ExportedService } from './draft.js'
+import { type HostMention, mentionsIn } from './mentions.js'
 
 interface ServicePort {
   readonly port: number
@@ -23,14 +23,14 @@ const rangeMax = 100
 const headlessMessage =
   'Headless, so that every port of the pods can be reached. For a cluster address, add `expose` to the stack file, and delete this Service before you apply again.'
 
-export class Services {
-  readonly #draft: Draft
-  readonly #mentioned: ReadonlyMap<string, Mention>
+export class ServiceExporter {
+  readonly #draft: ExportDraft
+  readonly #mentioned: ReadonlyMap<string, HostMention>
   readonly #awaited: ReadonlySet<string>
-  readonly #aliases = new Map<App, readonly string[]>()
-  readonly #headless = new Map<App, string>()
+  readonly #aliases = new Map<ExportedService, readonly string[]>()
+  readonly #headless = new Map<ExportedService, string>()
 
-  constructor(draft: Draft, apps: readonly App[]) {
+  constructor(draft: ExportDraft, apps: readonly ExportedService[]) {
     this.#draft = draft
     this.#awaited = new Set(apps.flatMap(({ spec }) => spec.dependsOn?.map((each) => resolveDependency(each).service) ?? []))
     this.#mentioned = mentionsIn(draft, apps)
@@ -38,13 +38,13 @@ export class Services {
   }
 
   /** A StatefulSet needs a headless Service for the names of its pods. */
-  headlessName(app: App): string {
+  headlessName(app: ExportedService): string {
     const name = this.#isHeadless(app) ? app.name : this.#draft.take('Service', `${plainName(app.name, 58)}-pods`)
     this.#headless.set(app, name)
     return name
   }
 
-  add(app: App): void {
+  add(app: ExportedService): void {
     const draft = this.#draft
     const { ports = [], task, mode } = app.resolved
     if (task.networks.some(({ name }) => draft.short(name) !== 'default' || draft.input.internalNetworks?.includes(name)))
@@ -71,7 +71,7 @@ export class Services {
     this.#publish(app)
   }
 
-  #publish(app: App): void {
+  #publish(app: ExportedService): void {
     const draft = this.#draft
     const open = (app.resolved.ports ?? []).filter(({ mode, published, address = '::', target }) => {
       if (mode === 'host' && published === 0)
@@ -107,7 +107,7 @@ export class Services {
     )
   }
 
-  #addOne(app: App, name: string, settings: object, input: readonly ServicePort[], comment?: string): void {
+  #addOne(app: ExportedService, name: string, settings: object, input: readonly ServicePort[], comment?: string): void {
     const { routes = [], ports: declared = [] } = app.resolved
     const h2c = new Set(routes.filter((route) => route.h2c).map(({ portIndex }) => declared[portIndex]?.target))
     const ports = new Map<string, object>()
@@ -130,12 +130,12 @@ export class Services {
   }
 
   /** A routed service on which nothing depends has the proxy as its client. */
-  #isHeadless(app: App): boolean {
+  #isHeadless(app: ExportedService): boolean {
     if (this.#innerPorts(app).length > 0) return false
     return app.resolved.routes === undefined || this.#awaited.has(app.spec.name) || this.#mentionsOf(app).length > 0
   }
 
-  #innerPorts(app: App): readonly ServicePort[] {
+  #innerPorts(app: ExportedService): readonly ServicePort[] {
     const exposed = (this.#draft.input.exposed?.get(app.spec.name) ?? []).map(exposedPorts)
     if (exposed.some((ports) => ports.length === 0)) return []
     const mentions = this.#mentionsOf(app)
@@ -145,13 +145,13 @@ export class Services {
     return stated.length === 0 ? [] : [...stated, ...implied]
   }
 
-  #mentionsOf(app: App): readonly Mention[] {
+  #mentionsOf(app: ExportedService): readonly HostMention[] {
     const hosts = [this.#draft.short(app.spec.name), app.spec.name, ...this.#aliasesOf(app)]
     return hosts.flatMap((host) => this.#mentioned.get(host.toLowerCase()) ?? [])
   }
 
   /** Gives each further name a Service, and reports the names that are lost. */
-  #takeAliases(app: App): readonly string[] {
+  #takeAliases(app: ExportedService): readonly string[] {
     const draft = this.#draft
     const own = draft.short(app.spec.name)
     const names = [own, app.spec.name, ...this.#aliasesOf(app)]
@@ -171,13 +171,13 @@ export class Services {
   }
 
   /** In Docker, other containers also find a container by its `hostname`. */
-  #aliasesOf({ resolved }: App): readonly string[] {
+  #aliasesOf({ resolved }: ExportedService): readonly string[] {
     const { aliases = {}, hostname = '' } = resolved.task.container ?? {}
     return [...Object.values(aliases).flat(), ...(isDnsLabel(hostname) && this.#mentioned.has(hostname) ? [hostname] : [])]
   }
 
   /** A Service leads only to ready pods, so a check such as `pg_isready -h db` would never pass. */
-  #publishesUnready(app: App): true | undefined {
+  #publishesUnready(app: ExportedService): true | undefined {
     const { mode, task } = app.resolved
     const isSet = this.#headless.has(app)
     const checks = [task.health, task.ready].flatMap((check) => check?.command ?? []).join(' ')

@@ -5,9 +5,9 @@ import type { BindMount, FilesMount, Mount } from '../../model/data/mount.js'
 import { hasTemplate, replaceTemplates } from '../../model/tasks/task-templates.js'
 import { bytesQuantity, plainName } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { EnvVar, Volume, VolumeMount } from '../../runtime/drivers/kubernetes/pod-types.js'
-import type { App, Draft } from './draft.js'
+import type { ExportDraft, ExportedService } from './draft.js'
 import { annotationsFrom } from './labels.js'
-import type { Payloads } from './payloads.js'
+import type { PayloadExporter } from './payloads.js'
 import { usesSlot } from './variables.js'
 
 /** A stack states no size. */
@@ -15,7 +15,7 @@ const claimSize = '1Gi'
 /** The root of a new disk has `lost+found`, and databases refuse a directory that is not empty. */
 const claimFolder = 'data'
 
-export interface Mounted {
+export interface PodMounts {
   readonly volumes: Volume[]
   readonly mounts: VolumeMount[]
   /** The `volumeClaimTemplates` of a StatefulSet. */
@@ -31,15 +31,15 @@ export interface DataFolder {
   readonly at: string
   readonly mount: VolumeMount
   readonly isClaim: boolean
-  readonly users: ReadonlySet<App>
+  readonly users: ReadonlySet<ExportedService>
   /** The users that write this very folder. A claim may hold several folders. */
-  readonly writers: readonly App[]
+  readonly writers: readonly ExportedService[]
 }
 
 /** Data that outlives pods. */
 interface Store {
   readonly source: string
-  readonly users: Set<App>
+  readonly users: Set<ExportedService>
   isShared: boolean
   /** All replicas of a service see the same data. */
   readonly isCommon: boolean
@@ -53,17 +53,17 @@ interface Guard {
   readonly key: string
 }
 
-export class Storage {
-  readonly #draft: Draft
-  readonly #payloads: Payloads
+export class StorageExporter {
+  readonly #draft: ExportDraft
+  readonly #payloads: PayloadExporter
   readonly #stores = new Map<string, Store>()
   readonly #named = new Map<string, Store>()
   /** The stack's folders that some task writes. */
   readonly #written = new Set<string>()
   /** Services that are linked by claims which only one node can mount. */
-  readonly #groups = new Map<App, { readonly name: string; readonly members: App[] }>()
+  readonly #groups = new Map<ExportedService, { readonly name: string; readonly members: ExportedService[] }>()
 
-  constructor(draft: Draft, apps: readonly App[], payloads: Payloads) {
+  constructor(draft: ExportDraft, apps: readonly ExportedService[], payloads: PayloadExporter) {
     this.#draft = draft
     this.#payloads = payloads
     const uses = apps.flatMap((app) =>
@@ -90,12 +90,12 @@ export class Storage {
   }
 
   /** The name of the group of pods that must run on one node with this service's pods. */
-  groupOf(app: App): string | undefined {
+  groupOf(app: ExportedService): string | undefined {
     return this.#groups.get(app)?.name
   }
 
   /** True if each pod of the service has a claim of its own. */
-  hasTemplates(app: App): boolean {
+  hasTemplates(app: ExportedService): boolean {
     return (app.resolved.task.mounts ?? []).some((mount) => {
       const store = this.#stores.get(this.#storeOf(mount) ?? '')
       return store !== undefined && isForEachPod(store)
@@ -103,8 +103,8 @@ export class Storage {
   }
 
   /** @param taken The names of the pod's other volumes. */
-  mountsOf(app: App, taken: readonly string[]): Mounted {
-    const mounted: Mounted = { volumes: [], mounts: [], templates: [], folders: [], guards: [] }
+  mountsOf(app: ExportedService, taken: readonly string[]): PodMounts {
+    const mounted: PodMounts = { volumes: [], mounts: [], templates: [], folders: [], guards: [] }
     const names = new Map<string, string>(taken.map((name) => [name, '']))
     for (const [index, mount] of (app.resolved.task.mounts ?? []).entries()) {
       const at = `task.mounts[${index}]`
@@ -128,7 +128,7 @@ export class Storage {
     return mounted
   }
 
-  #volumeOf(app: App, mount: Mount, at: string): Translated {
+  #volumeOf(app: ExportedService, mount: Mount, at: string): Translated {
     if (mount.type === 'tmpfs') {
       const sizeLimit = mount.sizeBytes && bytesQuantity(mount.sizeBytes)
       return { wanted: mount.target, source: { emptyDir: { medium: 'Memory', sizeLimit } } }
@@ -151,7 +151,11 @@ export class Storage {
     return { wanted: name, source, subPath: key, readOnly: true }
   }
 
-  #onNode(app: App, { source: path, createSource, readOnly, propagation = 'private' }: BindMount, at: string): Translated {
+  #onNode(
+    app: ExportedService,
+    { source: path, createSource, readOnly, propagation = 'private' }: BindMount,
+    at: string,
+  ): Translated {
     const isSocket = path.endsWith('.sock')
     const reason = path.endsWith('docker.sock')
       ? "Kubernetes' nodes seldom run Docker, and Docker does not know their pods"
@@ -173,7 +177,7 @@ export class Storage {
     }
   }
 
-  #claimed(app: App, mount: Exclude<Mount, { type: 'tmpfs' }>, store: Store, at: string): Translated {
+  #claimed(app: ExportedService, mount: Exclude<Mount, { type: 'tmpfs' }>, store: Store, at: string): Translated {
     const draft = this.#draft
     const isVolume = mount.type === 'volume'
     const near = plainName(
@@ -287,17 +291,17 @@ interface Translated extends Omit<VolumeMount, 'name' | 'mountPath'> {
   readonly template?: { readonly metadata: object; readonly spec: object }
 }
 
-function writes({ promises }: App, data: string | undefined): boolean {
+function writes({ promises }: ExportedService, data: string | undefined): boolean {
   return promises.mounts.some((mount) => mount.isWritten && mount.data === data)
 }
 
 /** Replicas that share their data need one claim. */
 function isForEachPod(store: Store): boolean {
-  const isAlone = ({ spec, resolved }: App): boolean => (spec.autoscale?.max ?? resolved.mode.replicas) <= 1
+  const isAlone = ({ spec, resolved }: ExportedService): boolean => (spec.autoscale?.max ?? resolved.mode.replicas) <= 1
   return fitsStatefulSet(store) && (!store.isCommon || [...store.users].every(isAlone))
 }
 
-function carryOverHint({ name }: App, volume: string, claim: string): string {
+function carryOverHint({ name }: ExportedService, volume: string, claim: string): string {
   const earlier = `an export of one replica, or by skein 0.5.0, gave each pod a claim ${volume}-${name}-N`
   const steps = `save it with kubectl cp, run kubectl delete statefulset ${name}, apply, and copy it into a new pod`
   return `the replicas share the claim ${claim}; ${earlier}; to carry that data over, ${steps}`

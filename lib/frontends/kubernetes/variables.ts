@@ -2,9 +2,9 @@
 
 import { fillTemplates, hasTemplate } from '../../model/tasks/task-templates.js'
 import type { EnvVar } from '../../runtime/drivers/kubernetes/pod-types.js'
-import type { App, Draft } from './draft.js'
+import type { ExportDraft, ExportedService } from './draft.js'
 import { looksSecret } from './images.js'
-import { keyOf, type Payloads } from './payloads.js'
+import { keyOf, type PayloadExporter } from './payloads.js'
 
 const fields = {
   NODE_NAME: 'spec.nodeName',
@@ -14,11 +14,16 @@ const fields = {
 }
 
 /** Only the pods of a StatefulSet have a number. */
-export function usesSlot({ resolved }: App): boolean {
+export function usesSlot({ resolved }: ExportedService): boolean {
   return Object.values(resolved.task.env).some((value) => fillTemplates(value, { 'Task.Slot': '' }) !== value)
 }
 
-export function variablesOf(draft: Draft, payloads: Payloads, app: App, input: readonly EnvVar[] = []): readonly EnvVar[] {
+export function variablesOf(
+  draft: ExportDraft,
+  payloads: PayloadExporter,
+  app: ExportedService,
+  input: readonly EnvVar[] = [],
+): readonly EnvVar[] {
   const values = {
     'Service.ID': app.spec.name,
     'Service.Name': app.spec.name,

@@ -3,16 +3,20 @@
 import { updateOrderOf } from '../../model/tasks/update-order.js'
 import { seconds, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
 import { hasAutoscaler } from './autoscale.js'
-import type { App, Kind } from './draft.js'
+import type { ExportedService, KubeKind } from './draft.js'
 import { addJob } from './jobs.js'
 import { annotationsFrom } from './labels.js'
-import { type Parts, podTemplateOf } from './pod-template.js'
+import { type ExportParts, podTemplateOf } from './pod-template.js'
 import { usesSlot } from './variables.js'
 
 /** Kubernetes appends 11 characters to the name of a StatefulSet in a label. */
 const setNameCharsMax = 52
 
-export function addWorkload(parts: Parts, app: App, headlessName: () => string): { kind: Kind; name: string } {
+export function addWorkload(
+  parts: ExportParts,
+  app: ExportedService,
+  headlessName: () => string,
+): { kind: KubeKind; name: string } {
   if (app.isJob) return addJob(parts, app)
   const { draft, storage } = parts
   const { mode, restart, placement, task } = app.resolved

@@ -4,33 +4,33 @@ import { hostname } from 'node:os'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { systemRandom } from '../../base/system.js'
-import { notify } from '../../base/user-code.js'
+import { notifyListener } from '../../base/user-code.js'
 import { runWithOptions } from '../../model/call-warnings.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
-import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
+import { bringSoftware, configureServer, type InstallOptions, prepareInstall } from './carry-out.js'
 import { isConfirmed } from './confirm.js'
-import { isMember, type Situation } from './draft.js'
-import { addRules, checkVisitors, deleteRules, otherFirewalls, undialled } from './firewall.js'
+import { isMember, type ServerPlanInput } from './draft.js'
+import { addRules, checkVisitors, deleteRules, otherFirewalls, unreachableAddresses } from './firewall.js'
 import {
   changeRole,
-  claim,
+  claimServers,
   connectTo,
   openServers,
+  retryUntil,
   type ServerChange,
   type ServerContext,
   type ServerPlan,
   throwIfAny,
-  until,
   withManagers,
 } from './fleet.js'
-import { inspect, type Server } from './inspect.js'
-import type { Build } from './parcel.js'
-import { isManager, planServers, type Work } from './plan.js'
+import { type InspectedServer, inspectServer } from './inspect.js'
+import { isManager, planServers, type ServerWork } from './plan.js'
 import { withTargets } from './records.js'
-import { type Founding, openFounding, type RestoreServersOptions } from './restore.js'
+import { type FoundingBackup, openFounding, type RestoreServersOptions } from './restore.js'
 import { hasRoutedNetwork } from './routing.js'
 import { serverError } from './ssh.js'
+import type { SkeinBuild } from './tarball.js'
 
 /** The options of `addServers`. */
 export interface AddOptions extends InstallOptions {
@@ -46,8 +46,8 @@ export interface AddOptions extends InstallOptions {
   readonly restore?: RestoreServersOptions | undefined
 }
 
-type Job = Server & { readonly work: Work }
-type Prepared = Awaited<ReturnType<typeof prepare>>
+type Job = InspectedServer & { readonly work: ServerWork }
+type Prepared = Awaited<ReturnType<typeof prepareInstall>>
 
 /**
  * Installs skein on the targets, and makes them nodes of one cluster. A second call changes nothing, or goes on after an
@@ -71,7 +71,7 @@ async function addToCluster(given: AddOptions): Promise<ServerChange & { readonl
     throw invalidOption('targets', 'targets: expected at least one server', targets)
   const stray = Object.keys(advertise).find((target) => !targets.includes(target))
   if (stray !== undefined) throw invalidOption('advertise', `advertise: ${stray} is not among the targets`, stray)
-  const prepared = await prepare(
+  const prepared = await prepareInstall(
     o,
     Object.fromEntries(Object.entries(advertise).map(([target, address]) => [target, { address }])),
   )
@@ -80,7 +80,7 @@ async function addToCluster(given: AddOptions): Promise<ServerChange & { readonl
   const distinct = opened.servers.filter(
     ({ info }, at, all) => all.findIndex((each) => each.info.machine === info.machine) === at,
   )
-  await claim(distinct)
+  await claimServers(distinct)
   const founding = o.restore && (await openFounding(o.restore, distinct, o.signal))
   // A server that responds under a new target replaces its old one.
   const hasMoved = (target: string) =>
@@ -90,10 +90,10 @@ async function addToCluster(given: AddOptions): Promise<ServerChange & { readonl
   if (outage === undefined) return await addTo(cluster, distinct, run, o)
 
   const members = distinct.filter(({ info }) => info.unit !== undefined && info.identity?.cluster === cluster?.id)
-  const repair = await repairFirewalls(members, { ...prepared.situation, cluster }, outage, o)
+  const repair = await repairFirewalls(members, { ...prepared.planInput, cluster }, outage, o)
   if (!repair.isApplied) return { ...repair, context: o.context }
-  const repaired = await Promise.all(distinct.map(async ({ shell }) => ({ shell, info: await inspect(shell) })))
-  const recovered = await until(repair.plan.servers[0]?.target ?? '', 'the cluster has a quorum', o, async () => {
+  const repaired = await Promise.all(distinct.map(async ({ shell }) => ({ shell, info: await inspectServer(shell) })))
+  const recovered = await retryUntil(repair.plan.servers[0]?.target ?? '', 'the cluster has a quorum', o, async () => {
     const found = await findCluster(repaired, o)
     return found.outage === undefined && found.cluster?.nodes !== undefined && found.cluster
   })
@@ -104,22 +104,24 @@ async function addToCluster(given: AddOptions): Promise<ServerChange & { readonl
 
 /** Lets the members reach each other again. Roles and settings wait for the quorum, because only a leader knows the nodes. */
 async function repairFirewalls(
-  members: readonly Server[],
-  situation: Omit<Situation, 'servers' | 'firewall'>,
+  members: readonly InspectedServer[],
+  planInput: Omit<ServerPlanInput, 'servers' | 'firewall'>,
   outage: Error,
   o: AddOptions,
 ): Promise<ServerChange> {
   const { works } = planServers({
-    ...situation,
+    ...planInput,
     settings: {},
     servers: members.map(({ info }) => info),
     firewall: o.firewall ?? true,
   })
-  const jobs = members.map((server, at) => ({ ...server, work: works[at] as Work })).filter(({ work }) => work.rules.length > 0)
+  const jobs = members
+    .map((server, at) => ({ ...server, work: works[at] as ServerWork }))
+    .filter(({ work }) => work.rules.length > 0)
   const hint = `\nif the managers run, check that ${otherFirewalls} let them reach each other; skein doctor shows which connections fail`
   if (jobs.length === 0) throwIfAny([Object.assign(outage, { message: outage.message + hint })])
   const plan = {
-    summary: `repair the firewall rules of the cluster ${situation.cluster?.id}, which has no quorum`,
+    summary: `repair the firewall rules of the cluster ${planInput.cluster?.id}, which has no quorum`,
     servers: jobs.map(({ info, work }) => ({ target: info.target, steps: work.rules.map((rule) => `ufw ${rule}`) })),
     notes: ['other changes are planned once the quorum is back'],
   }
@@ -129,22 +131,22 @@ async function repairFirewalls(
 }
 
 async function addTo(
-  cluster: Situation['cluster'],
-  distinct: readonly Server[],
-  run: Prepared & { readonly founding: Founding | undefined; readonly failures: ReadonlyMap<string, unknown> },
+  cluster: ServerPlanInput['cluster'],
+  distinct: readonly InspectedServer[],
+  run: Prepared & { readonly founding: FoundingBackup | undefined; readonly failures: ReadonlyMap<string, unknown> },
   o: AddOptions,
 ) {
-  const [{ build, situation, founding, failures }, { targets, firewall = true }] = [run, o]
+  const [{ build, planInput, founding, failures }, { targets, firewall = true }] = [run, o]
   // A server of the context that was emptied or removed is only added when it is named.
-  const isListed = ({ info }: Server) => info.identity?.cluster === cluster?.id && isMember(info, cluster)
+  const isListed = ({ info }: InspectedServer) => info.identity?.cluster === cluster?.id && isMember(info, cluster)
   const servers = distinct.filter((server) => targets.includes(server.info.target) || isListed(server))
   const { works, problems, skipped, ...displayed } = planServers({
-    ...situation,
+    ...planInput,
     servers: servers.map(({ info }) => info),
     cluster,
     firewall,
   })
-  const jobs = servers.map((server, at) => ({ ...server, work: works[at] as Work }))
+  const jobs = servers.map((server, at) => ({ ...server, work: works[at] as ServerWork }))
   const absent = [...failures.values()]
   if (works.some(({ start }) => start === 'restart')) throwIfAny(absent) // they would keep the old settings
   throwIfAny(problems)
@@ -164,9 +166,9 @@ async function addTo(
 
 /** The cluster that the servers join, or undefined if they found one. `outage` is set if its managers run, but have no leader. */
 async function findCluster(
-  servers: readonly Server[],
+  servers: readonly InspectedServer[],
   o: AddOptions,
-): Promise<{ cluster?: Situation['cluster']; outage?: Error }> {
+): Promise<{ cluster?: ServerPlanInput['cluster']; outage?: Error }> {
   const members = servers.filter(({ info }) => info.identity?.cluster && (o.context?.targets.includes(info.target) ?? true))
   const managers = members.filter(({ info }) => info.identity?.role === 'manager')
   const running = managers.find(({ info }) => info.unit?.isActive)
@@ -176,7 +178,7 @@ async function findCluster(
   if (o.context === undefined && managers.length === 0) throwIfAny([serverError(target, 'other-cluster', message)])
   // Stopped managers are started by the plan.
   if (running === undefined && managers.length > 0) return { cluster: { id: identity?.cluster, nodes: undefined } }
-  await using client = await connectTo(o.context ?? (await borrowKey(running as Server, o)), o).catch((error: Error) => {
+  await using client = await connectTo(o.context ?? (await borrowKey(running as InspectedServer, o)), o).catch((error: Error) => {
     const hint = "\nif the context's cluster is gone, or these servers are for another, add --new-context NAME"
     throw Object.assign(error, { message: error.message + (managers.length === 0 ? hint : '') })
   })
@@ -192,21 +194,26 @@ async function findCluster(
 }
 
 /** The short-lived key with which commands on a manager reach its peer. */
-async function borrowKey({ shell, info: { target, dir } }: Server, o: AddOptions): Promise<ServerContext> {
+async function borrowKey({ shell, info: { target, dir } }: InspectedServer, o: AddOptions): Promise<ServerContext> {
   const read = () => shell.run('cat "$1/control.json" 2>/dev/null || true', { args: [dir] })
   return {
-    connect: await until(target, 'its peer has written control.json', o, async () => /"url": *"([^"]+)"/.exec(await read())?.[1]),
+    connect: await retryUntil(
+      target,
+      'its peer has written control.json',
+      o,
+      async () => /"url": *"([^"]+)"/.exec(await read())?.[1],
+    ),
     targets: [target],
   }
 }
 
 /** Each new server dials the managers and the other new servers, and is dialled by all. `isDue` picks the destinations. */
-async function dialEachOther(jobs: readonly Job[], isDue: (work: Work) => boolean): Promise<unknown[]> {
+async function dialEachOther(jobs: readonly Job[], isDue: (work: ServerWork) => boolean): Promise<unknown[]> {
   const dial = async ({ shell, work: from }: Job) => {
-    const isNeeded = (to: Work) => to.isNew || (from.isNew && isManager(to))
+    const isNeeded = (to: ServerWork) => to.isNew || (from.isNew && isManager(to))
     const addresses = jobs.flatMap(({ work }) => (work !== from && isDue(work) && isNeeded(work) && work.address) || [])
     const hint = `open that port for TCP and UDP in ${otherFirewalls}, or name another address with --advertise`
-    return (await undialled(shell, addresses)).map((address) =>
+    return (await unreachableAddresses(shell, addresses)).map((address) =>
       serverError(shell.target, 'firewall', `it cannot reach ${address}; ${hint}`),
     )
   }
@@ -216,12 +223,12 @@ async function dialEachOther(jobs: readonly Job[], isDue: (work: Work) => boolea
 async function carryOut(
   jobs: readonly Job[],
   targets: readonly string[],
-  build: Build,
+  build: SkeinBuild,
   o: AddOptions,
-  founding: Founding | undefined,
+  founding: FoundingBackup | undefined,
 ) {
-  const starting = (...starts: Work['start'][]) => jobs.filter(({ work }) => starts.includes(work.start))
-  const report = ({ info }: Job, text: string) => notify('onProgress', o.onProgress, `${info.target}: ${text}`)
+  const starting = (...starts: ServerWork['start'][]) => jobs.filter(({ work }) => starts.includes(work.start))
+  const report = ({ info }: Job, text: string) => notifyListener('onProgress', o.onProgress, `${info.target}: ${text}`)
   await onEach(jobs, (job) => addRules(job.shell, job.work.rules))
   await onEach(jobs, (job) => deleteRules(job.shell, job.info.ufw ?? [], job.work.staleSources))
   const [blocked] = await dialEachOther(jobs, ({ rules }) => rules.length > 0)
@@ -237,7 +244,7 @@ async function carryOut(
         ofRestore.push(text)
       }
     }
-    await configure(job, job.work, start === 'found' ? { fill } : {})
+    await configureServer(job, job.work, start === 'found' ? { fill } : {})
     if (start !== undefined) report(job, start === 'found' ? 'has bootstrapped the cluster' : 'its peer runs')
   })
   const manager = jobs.find(({ work }) => isManager(work))
@@ -247,21 +254,23 @@ async function carryOut(
   const isReady = async ({ work }: Job) =>
     (await client.nodes.list()).items.some(({ name, state }) => name === work.name && state === 'ready')
   for (const job of starting('restart')) {
-    await until(job.info.target, 'the other managers have a quorum without it', o, async () => {
+    await retryUntil(job.info.target, 'the other managers have a quorum without it', o, async () => {
       const { quorum } = await client.clusterStatus()
       return !isManager(job.work) || quorum.voters < 3 || quorum.mayLose > 0
     })
-    await configure(job, job.work)
-    await until(job.info.target, 'its node is ready again', o, () => isReady(job))
+    await configureServer(job, job.work)
+    await retryUntil(job.info.target, 'its node is ready again', o, () => isReady(job))
     report(job, 'has restarted with its new settings')
   }
   await onEach(starting('join'), async (job) => {
-    await configure(job, job.work, {
-      join: await until(job.info.target, 'the cluster has a leader', o, () => client.invite('worker')),
+    await configureServer(job, job.work, {
+      join: await retryUntil(job.info.target, 'the cluster has a leader', o, () => client.invite('worker')),
     })
     report(job, 'has joined')
   })
-  await onEach(starting('found', 'join', 'resume'), (job) => until(job.info.target, 'its node is ready', o, () => isReady(job)))
+  await onEach(starting('found', 'join', 'resume'), (job) =>
+    retryUntil(job.info.target, 'its node is ready', o, () => isReady(job)),
+  )
   for (const job of jobs.filter(({ work }) => work.isPromoted)) {
     await changeRole(client, job.info.target, job.work.name, 'promote', o)
     report(job, 'is a manager')
@@ -292,7 +301,9 @@ async function createKey(manager: Job, o: AddOptions): Promise<string> {
         .slice(0, 40) || 'laptop'
     }-${makeId(systemRandom).slice(0, 4)}`
   return (
-    await until(manager.info.target, 'the cluster has a leader', o, () => client.access.create({ name: name(), role: 'admin' }))
+    await retryUntil(manager.info.target, 'the cluster has a leader', o, () =>
+      client.access.create({ name: name(), role: 'admin' }),
+    )
   ).key
 }
 

@@ -3,29 +3,29 @@ import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { messageOf } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
-import { notify } from '../../base/user-code.js'
+import { notifyListener } from '../../base/user-code.js'
 import { rejectOnWindows } from '../../base/windows.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
-import type { Situation } from './draft.js'
+import type { ServerPlanInput } from './draft.js'
 import type { ChangeOptions } from './fleet.js'
-import type { Server } from './inspect.js'
+import type { InspectedServer } from './inspect.js'
 import {
-  adopt,
+  adoptNpmInstall,
   installDocker,
   installPackages,
   prepareDirectory,
-  restart,
+  restartPeerUnit,
   switchTo,
-  upload,
   uploadAcme,
+  uploadRelease,
   writeFiles,
 } from './install.js'
 import { type NodeOptions, skeinIn } from './node-source.js'
-import { type Build, packSkein } from './parcel.js'
-import type { Work } from './plan.js'
+import type { ServerWork } from './plan.js'
 import { enableWireGuard } from './routing.js'
 import { checkSettings, type ServerSettings } from './settings.js'
-import { changeEnv, paths } from './unit.js'
+import { packSkein, type SkeinBuild } from './tarball.js'
+import { changeEnv, serverPaths } from './unit.js'
 
 /** The options of `addServers` and `installServer`. */
 export interface InstallOptions extends ChangeOptions, NodeOptions {
@@ -36,7 +36,7 @@ export interface InstallOptions extends ChangeOptions, NodeOptions {
 }
 
 /** Checks the options, and packs this skein. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export async function prepare(o: InstallOptions, chosen: Situation['chosen']) {
+export async function prepareInstall(o: InstallOptions, chosen: ServerPlanInput['chosen']) {
   const { settings = {}, node, nodeMirror, nodeSha256 } = o
   const expect = (option: string, got: string | undefined, form: RegExp, expected: string): void => {
     if (got !== undefined && !form.test(got)) throw invalidOption(option, `${option}: expected ${expected}`, got)
@@ -60,7 +60,7 @@ export async function prepare(o: InstallOptions, chosen: Situation['chosen']) {
   const build = packSkein()
   const names = { skein: build.skein.name, acme: build.acme?.name, acmeCommand: build.acmeCommand }
   const nodeOptions = { node, nodeMirror, nodeSha256: nodeSha256 ?? fileSha256 }
-  return { build, situation: { build: names, settings, chosen, routed: o.routed, wallMs: systemClock.wallMs(), ...nodeOptions } }
+  return { build, planInput: { build: names, settings, chosen, routed: o.routed, wallMs: systemClock.wallMs(), ...nodeOptions } }
 }
 
 async function checksumOf(node: string): Promise<string> {
@@ -74,17 +74,22 @@ async function checksumOf(node: string): Promise<string> {
 }
 
 /** Brings Docker, WireGuard, Node and skein. No peer is affected yet. */
-export async function bringSoftware(server: Server, work: Work, build: Build, o: InstallOptions): Promise<void> {
+export async function bringSoftware(
+  server: InspectedServer,
+  work: ServerWork,
+  build: SkeinBuild,
+  o: InstallOptions,
+): Promise<void> {
   const { target } = server.info
   if (work.needsDocker) {
-    notify('onProgress', o.onProgress, `${target}: installing Docker`)
+    notifyListener('onProgress', o.onProgress, `${target}: installing Docker`)
     await installDocker(server)
   }
   await installPackages(server, work.routing.packages)
-  if (work.adoptAs !== undefined) await adopt(server, work.adoptAs)
-  if (skeinIn(work.folder) === build.skein.name) await upload(server, build, work)
+  if (work.adoptAs !== undefined) await adoptNpmInstall(server, work.adoptAs)
+  if (skeinIn(work.folder) === build.skein.name) await uploadRelease(server, build, work)
   if (work.needsAcme && build.acme !== undefined) await uploadAcme(server, build.acme)
-  if (work.folder !== server.info.current) notify('onProgress', o.onProgress, `${target}: has skein ${work.folder}`)
+  if (work.folder !== server.info.current) notifyListener('onProgress', o.onProgress, `${target}: has skein ${work.folder}`)
 }
 
 /**
@@ -92,18 +97,18 @@ export async function bringSoftware(server: Server, work: Work, build: Build, o:
  * ones back.
  * @param first For the first start: the join string, or a step that fills the directory of a founder.
  */
-export async function configure(
-  server: Server,
-  work: Work,
+export async function configureServer(
+  server: InspectedServer,
+  work: ServerWork,
   first: { join?: string; fill?(): Promise<void> } = {},
 ): Promise<void> {
   const { shell, info } = server
   const { start, folder, files } = work
   if (work.isNew || info.unit === undefined) await prepareDirectory(server, work.asideAs)
   await enableWireGuard(server, work.routing)
-  const firstStart = { [paths.firstStart]: changeEnv('', { SKEIN_JOIN: first.join ?? null }) }
+  const firstStart = { [serverPaths.firstStart]: changeEnv('', { SKEIN_JOIN: first.join ?? null }) }
   // Both files come before the unit, so that an interrupted run neither forgets the restart nor founds a cluster.
-  if (start === 'restart') await writeFiles(shell, { [paths.dueRestart]: '' })
+  if (start === 'restart') await writeFiles(shell, { [serverPaths.dueRestart]: '' })
   if (start === 'join') await writeFiles(shell, firstStart)
   if (folder !== info.current || Object.keys(files).length > 0) await switchTo(server, folder, files)
   await first.fill?.()
@@ -111,12 +116,12 @@ export async function configure(
   if (start === undefined && info.unit?.isEnabled === false)
     await shell.run('systemctl enable -q "$1"', { args: [info.unit.name] })
   try {
-    if (start !== undefined) await restart(server)
+    if (start !== undefined) await restartPeerUnit(server)
   } catch (error) {
     if (start !== 'restart') throw error
-    const old = Object.keys(files).flatMap((path) => (path === paths.command ? [] : [[path, info.files[path] ?? '']]))
+    const old = Object.keys(files).flatMap((path) => (path === serverPaths.command ? [] : [[path, info.files[path] ?? '']]))
     await switchTo(server, work.adoptAs ?? info.current ?? folder, Object.fromEntries(old))
-    await restart(server)
+    await restartPeerUnit(server)
     throw Object.assign(error as Error, { message: `${messageOf(error)}\nit runs as before again` })
   }
 }

@@ -1,5 +1,5 @@
 import { SkeinError } from '../../base/errors.js'
-import { invoke, warnProcess } from '../../base/user-code.js'
+import { invokeCallback, warnProcess } from '../../base/user-code.js'
 
 /**
  * Asks the app's `confirm`. A falsy result declines. A callback that only prints the plan returns undefined, which is no reason to
@@ -12,7 +12,7 @@ export async function isConfirmed<Plan>(
   kind: 'change' | 'removal' = 'change',
 ): Promise<boolean> {
   if (o.confirm === undefined || o.confirm === null) return true
-  const answer = await invoke('confirm', () => o.confirm?.(structuredClone(plan)))
+  const answer = await invokeCallback('confirm', () => o.confirm?.(structuredClone(plan)))
   if (answer !== undefined) return Boolean(answer)
   const mistake = 'confirm returned undefined instead of true or false'
   if (kind === 'removal')

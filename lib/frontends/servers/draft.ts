@@ -5,13 +5,13 @@ import type { Node } from '../../protocol/contract/nodes.js'
 import type { ServerInfo } from './inspect.js'
 import { setupOf } from './install.js'
 import { folderOf, type NodeOptions, type NodeSource, nodeSource } from './node-source.js'
-import { changeFlags, checkFlags, flagValue, inherited, type ServerSettings, usesAcme, webPorts } from './settings.js'
-import { changeEnv, expand, literal, paths, readEnv, unitFiles } from './unit.js'
+import { changeFlags, checkFlags, flagValue, inheritedSettings, type ServerSettings, usesAcme, webPorts } from './settings.js'
+import { changeEnv, expandUnitArgs, readEnv, serverPaths, systemdLiteral, unitFiles } from './unit.js'
 
 export type KnownNode = Pick<Node, 'id' | 'name' | 'role' | 'becoming' | 'state' | 'address'> &
   Partial<Pick<Node, 'why' | 'reason' | 'certificateEnds'>>
 
-export interface Situation extends NodeOptions {
+export interface ServerPlanInput extends NodeOptions {
   readonly servers: readonly ServerInfo[]
   /** Undefined if the first server founds a cluster. `nodes` is undefined while no leader can list them. */
   readonly cluster:
@@ -35,7 +35,7 @@ interface NodeIdentity {
   readonly address: HostPort | undefined
 }
 
-export interface Draft extends NodeIdentity {
+export interface ServerDraft extends NodeIdentity {
   readonly info: ServerInfo
   /** Whether the server becomes a new node. */
   readonly isNew: boolean
@@ -60,52 +60,57 @@ export interface Draft extends NodeIdentity {
 
 const defaultPort = 7470
 
-export function isMember({ identity }: ServerInfo, cluster: Situation['cluster']): boolean {
+export function isMember({ identity }: ServerInfo, cluster: ServerPlanInput['cluster']): boolean {
   return Boolean(identity?.cluster) && (cluster?.nodes?.some(({ id }) => id === identity?.node) ?? true)
 }
 
 /** The nodes without the placeholders of a restore. A server that joins under a placeholder's name gets its labels and data. */
-export function realNodes({ cluster }: Situation): readonly KnownNode[] {
+export function realNodes({ cluster }: ServerPlanInput): readonly KnownNode[] {
   return cluster?.nodes?.filter((node) => !hasNodeReason({ why: '', ...node }, 'restored')) ?? []
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for settings that a peer would refuse */
-export function draftServers(situation: Situation): Draft[] {
-  const { servers, cluster } = situation
+export function draftServers(planInput: ServerPlanInput): ServerDraft[] {
+  const { servers, cluster } = planInput
   const members = servers.filter((info) => isMember(info, cluster))
   const installed = members.filter(({ unit }) => unit !== undefined)
   // New servers take their settings and their port from the model.
   const model = installed.find(({ identity }) => identity?.role === 'manager') ?? installed[0]
-  const names = new Set([...realNodes(situation), ...members.flatMap(({ identity }) => identity ?? [])].map(({ name }) => name))
+  const names = new Set([...realNodes(planInput), ...members.flatMap(({ identity }) => identity ?? [])].map(({ name }) => name))
   return servers.map((info) => {
     const { name = '', address = '' } = info.identity ?? {}
     const identity = members.includes(info)
       ? { name, address: parseHostPort(address) }
-      : newIdentity(info, situation, model, names)
+      : newIdentity(info, planInput, model, names)
     names.add(identity.name)
-    return draft(info, identity, situation, model)
+    return draft(info, identity, planInput, model)
   })
 }
 
-function draft(info: ServerInfo, nodeIdentity: NodeIdentity, situation: Situation, model: ServerInfo | undefined): Draft {
-  const { build, cluster } = situation
+function draft(
+  info: ServerInfo,
+  nodeIdentity: NodeIdentity,
+  planInput: ServerPlanInput,
+  model: ServerInfo | undefined,
+): ServerDraft {
+  const { build, cluster } = planInput
   const { unit, identity, current } = info
   const isNew = !isMember(info, cluster)
   const isInstalled = !isNew && unit !== undefined
   const { flags, envText, expanded, isChanged } = settingsOf(
     info,
     isInstalled ? undefined : { identity: nodeIdentity, model },
-    situation.settings,
+    planInput.settings,
   )
   const adoptAs = isInstalled && current === undefined ? `${unit.manual?.version}-adopted` : undefined
   const present = adoptAs ?? current ?? ''
-  const folder = isInstalled && !situation.switchesVersion ? present : folderOf(build.skein, info, situation)
-  const wanted = { [paths.env]: envText, ...unitFiles({ ...setupOf(info, folder), flags }) }
+  const folder = isInstalled && !planInput.switchesVersion ? present : folderOf(build.skein, info, planInput)
+  const wanted = { [serverPaths.env]: envText, ...unitFiles({ ...setupOf(info, folder), flags }) }
   // An adopted installation that orders certificates has brought its own acme-client.
   const lacksAcme = info.acme === undefined && !(folder.endsWith('-adopted') && usesAcme(unit?.expanded.flags ?? []))
-  const startOf = (): Draft['start'] => {
-    if (isNew) return cluster === undefined && info === situation.servers[0] ? 'found' : 'join'
-    if (hasExpired(info, situation)) return 'join'
+  const startOf = (): ServerDraft['start'] => {
+    if (isNew) return cluster === undefined && info === planInput.servers[0] ? 'found' : 'join'
+    if (hasExpired(info, planInput)) return 'join'
     if (!unit?.isActive) return 'resume'
     return isChanged || info.isRestartDue || folder !== present ? 'restart' : undefined
   }
@@ -119,14 +124,14 @@ function draft(info: ServerInfo, nodeIdentity: NodeIdentity, situation: Situatio
     needsAcme: lacksAcme && (usesAcme(expanded) || (isNew && build.acme !== undefined)),
     adoptAs,
     folder,
-    source: nodeSource(info, situation),
+    source: nodeSource(info, planInput),
     files: Object.fromEntries(Object.entries(wanted).filter(([path, text]) => text !== info.files[path])),
     asideAs: isNew && identity?.cluster ? `${info.dir}.removed-${identity.node}` : undefined,
     start: startOf(),
   }
 }
 
-function hasExpired({ identity }: ServerInfo, { cluster, wallMs }: Situation): boolean {
+function hasExpired({ identity }: ServerInfo, { cluster, wallMs }: ServerPlanInput): boolean {
   const ends = cluster?.nodes?.find(({ id }) => id === identity?.node)?.certificateEnds
   return identity?.role === 'worker' && ends !== undefined && ends.getTime() < wallMs
 }
@@ -138,20 +143,20 @@ function settingsOf(
   input: ServerSettings,
 ) {
   const { unit, hostname, files } = info
-  const shared = inherited(fresh?.model?.unit?.expanded.flags ?? [], fresh?.model?.unit?.expanded.env ?? {})
+  const shared = inheritedSettings(fresh?.model?.unit?.expanded.flags ?? [], fresh?.model?.unit?.expanded.env ?? {})
   const own = fresh === undefined ? (unit?.flags ?? []) : firstFlags(info, fresh.identity)
   const flags = changeFlags(changeFlags(own, shared.flags ?? {}), input.flags ?? {})
-  const envText = changeEnv(files[paths.env] ?? '', { ...shared.env, ...input.env, ...(fresh && { SKEIN_JOIN: null }) })
+  const envText = changeEnv(files[serverPaths.env] ?? '', { ...shared.env, ...input.env, ...(fresh && { SKEIN_JOIN: null }) })
   const env = { ...unit?.expanded.env, ...readEnv(envText) }
-  const expanded = expand(flags, hostname, env)
-  const isChanged = flags.join('\n') !== unit?.flags.join('\n') || envText !== files[paths.env]
+  const expanded = expandUnitArgs(flags, hostname, env)
+  const isChanged = flags.join('\n') !== unit?.flags.join('\n') || envText !== files[serverPaths.env]
   if (isChanged) checkFlags(expanded, env)
   return { flags, envText, expanded, isChanged }
 }
 
 function firstFlags({ unit, dir, addresses, routedAddress }: ServerInfo, { name, address }: NodeIdentity): readonly string[] {
   // The socket is named, so that a peer that starts while the engine restarts waits for it.
-  const flags = unit?.flags ?? ['--dir', literal(dir), '--docker', '/var/run/docker.sock', '--keep-tasks']
+  const flags = unit?.flags ?? ['--dir', systemdLiteral(dir), '--docker', '/var/run/docker.sock', '--keep-tasks']
   // Without `--advertise`, a peer follows a change of its only address.
   const isOnly = addresses.length === 1 && address?.host === routedAddress
   const advertise = address === undefined || isOnly ? null : formatHostPort(address)
@@ -160,7 +165,7 @@ function firstFlags({ unit, dir, addresses, routedAddress }: ServerInfo, { name,
 
 function newIdentity(
   info: ServerInfo,
-  { chosen, cluster }: Situation,
+  { chosen, cluster }: ServerPlanInput,
   model: ServerInfo | undefined,
   names: ReadonlySet<string>,
 ): NodeIdentity {

@@ -1,11 +1,11 @@
 /** Decides which ufw rules a server needs to admit the other nodes. Pure. */
 import { parseHostPort } from '../../base/host-port.js'
-import type { Draft, KnownNode } from './draft.js'
+import type { KnownNode, ServerDraft } from './draft.js'
 import { missingRules, missingUdpRules } from './firewall.js'
 import { wireGuardPort } from './routing-plan.js'
 import { flagValue } from './settings.js'
 
-type Host = Pick<Draft, 'info' | 'address' | 'flags'>
+type Host = Pick<ServerDraft, 'info' | 'address' | 'flags'>
 
 /** All nodes of the cluster. `others` are those that none of the servers runs. */
 interface Members {
@@ -13,7 +13,7 @@ interface Members {
   readonly others: readonly KnownNode[]
 }
 
-export function peerRules(own: Draft, members: Members): string[] {
+export function peerRules(own: ServerDraft, members: Members): string[] {
   const { ufw } = own.info
   return ufw === undefined ? [] : missingRules(ufw, own.webPorts, own.address?.port ?? 0, sourcesOf(own, members))
 }

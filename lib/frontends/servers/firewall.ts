@@ -63,7 +63,11 @@ export async function deleteRules(shell: Shell, present: readonly string[], sour
 }
 
 /** The addresses that the server cannot dial. By default a refusal counts as a response, because no peer may listen there yet. */
-export async function undialled(shell: Shell, addresses: readonly HostPort[], { mustAccept = false } = {}): Promise<string[]> {
+export async function unreachableAddresses(
+  shell: Shell,
+  addresses: readonly HostPort[],
+  { mustAccept = false } = {},
+): Promise<string[]> {
   const script = `while [ $# -gt 0 ]; do
       { said=$(timeout ${dialSeconds} bash -c ': <"/dev/tcp/$0/$1"' "$1" "$2" 2>&1) || case $said in ${mustAccept ? '' : '*refused*) ;;'} *) echo "$3"; esac; } &
       shift 3

@@ -1,10 +1,10 @@
 /** Reaches the servers of a cluster, and the cluster through them. */
-import { limited } from '../../base/async/limited.js'
+import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { systemClock } from '../../base/system.js'
-import { notify } from '../../base/user-code.js'
+import { notifyListener } from '../../base/user-code.js'
 import { rejectOnWindows } from '../../base/windows.js'
 import type { WarningOptions } from '../../model/warning.js'
 import { connect } from '../../peer/client/connect.js'
@@ -12,7 +12,7 @@ import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import { formatAccessString, isAccessString, parseAccessString } from '../../protocol/security/access-key.js'
-import { inspect, type Server } from './inspect.js'
+import { type InspectedServer, inspectServer } from './inspect.js'
 import { openShell, parseTarget, type SshOptions, serverError } from './ssh.js'
 import { connectThroughSsh } from './tunnel.js'
 
@@ -74,8 +74,8 @@ export async function openServers(targets: readonly string[], o: SshOptions) {
   const opened: AsyncDisposable[] = []
   const failures = new Map<string, unknown>()
   // Only one ssh can ask on the terminal, so each first tries without questions.
-  const [prompting, limit] = [limited(1), limited(16)]
-  const open = async (target: string): Promise<Server> => {
+  const [prompting, limit] = [limitConcurrency(1), limitConcurrency(16)]
+  const open = async (target: string): Promise<InspectedServer> => {
     const shell = await openShell(target, { ...o, mayPrompt: false }).catch((error: unknown) => {
       const canPrompt =
         o.mayPrompt &&
@@ -84,7 +84,7 @@ export async function openServers(targets: readonly string[], o: SshOptions) {
       return canPrompt ? prompting(() => openShell(target, o)) : Promise.reject(error)
     })
     opened.push(shell)
-    return { shell, info: await inspect(shell) }
+    return { shell, info: await inspectServer(shell) }
   }
   const all = [...new Set(targets)].map((target) => limit(() => open(target)).catch((error) => void failures.set(target, error)))
   const servers = (await Promise.all(all)).filter((server) => server !== undefined)
@@ -98,7 +98,7 @@ export async function openServers(targets: readonly string[], o: SshOptions) {
  * Claims the servers until the logins end, so a killed run leaves no claim. Every run takes them in the same order, so one wins.
  * @throws {SkeinError} ERR_SKEIN_SERVER (reason `busy`)
  */
-export async function claim(servers: readonly Server[]): Promise<void> {
+export async function claimServers(servers: readonly InspectedServer[]): Promise<void> {
   // A process id may be used again, so the claim also has the time at which the process began.
   const script = `began() { sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | grep -v ^Z | cut -d ' ' -f 20; }
     exec 9>>"$1"; flock 9; read -r pid time <"$1" || true
@@ -135,7 +135,7 @@ export function withManagers(url: string, nodes: readonly Node[]): string {
 }
 
 /** Repeats the check until it gives a value, also across an election. @throws {SkeinError} ERR_SKEIN_SERVER */
-export async function until<T>(
+export async function retryUntil<T>(
   target: string,
   what: string,
   o: ChangeOptions,
@@ -151,7 +151,7 @@ export async function until<T>(
     if (value) return value
     const text = `${target}: waiting until ${what}${reason}`
     if (text === lastReported || systemClock.now() < endMs - waitMaxMs + quietMs) continue
-    notify('onProgress', o.onProgress, text)
+    notifyListener('onProgress', o.onProgress, text)
     lastReported = text
   }
   throw serverError(
@@ -169,8 +169,8 @@ export async function changeRole(
   method: 'promote' | 'demote',
   o: ChangeOptions,
 ): Promise<void> {
-  await until(target, `the cluster accepts the request to ${method} it`, o, () => nodes[method](node))
-  await until(target, `its role has changed`, o, async () => {
+  await retryUntil(target, `the cluster accepts the request to ${method} it`, o, () => nodes[method](node))
+  await retryUntil(target, `its role has changed`, o, async () => {
     const { becoming, raft } = await nodes.get(node)
     return becoming === undefined && (method === 'promote' ? raft === 'voter' || raft === 'leader' : raft === undefined)
   })

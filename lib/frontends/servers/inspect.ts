@@ -4,9 +4,9 @@ import { commandText } from '../../base/text/command-text.js'
 import { ownMark } from '../../model/legacy-text/markers.js'
 import { flagValue } from './settings.js'
 import { type Shell, serverError } from './ssh.js'
-import { expand, paths, readEnv, readUnit, type UnitText } from './unit.js'
+import { expandUnitArgs, readEnv, readUnit, serverPaths, type UnitText } from './unit.js'
 
-export interface Server {
+export interface InspectedServer {
   readonly shell: Shell
   readonly info: ServerInfo
 }
@@ -49,12 +49,12 @@ export interface ServerInfo {
   readonly files: Readonly<Record<string, string>>
   readonly isRestartDue: boolean
   readonly dir: string
-  readonly unit: Unit | undefined
+  readonly unit: SystemdUnit | undefined
   /** Set once a peer has begun to join or found a cluster here. `cluster` is empty until it has joined. */
   readonly identity: Readonly<Record<'cluster' | 'node' | 'name' | 'role' | 'address', string>> | undefined
 }
 
-export interface Unit extends UnitText {
+export interface SystemdUnit extends UnitText {
   readonly name: string
   /** Whether skein has written the unit, and no drop-in replaces its command. */
   readonly isOwn: boolean
@@ -98,42 +98,49 @@ const hostQuestions = {
   ufw: `grep -qi '^ENABLED=.*yes' /etc/ufw/ufw.conf && ufw status | grep -qx 'Status: active' && ufw show added`,
   networkTools: 'for name in wg ip iptables-restore wireguard-go; do command -v $name >/dev/null && echo $name; done',
   wireGuardModule: '{ [ -d /sys/module/wireguard ] || modprobe -nq wireguard; } && echo yes',
-  nodes: `for node in node ${paths.versions}/current/bin/node; do $node -p "${describeNode}"; done`,
-  folders: `ls ${paths.versions}`,
-  current: `basename "$(readlink -e ${paths.versions}/current)"`,
-  acme: `basename "$(readlink -e ${paths.versions}/node_modules/acme-client)"`,
-  dueRestart: `ls ${paths.dueRestart}`,
+  nodes: `for node in node ${serverPaths.versions}/current/bin/node; do $node -p "${describeNode}"; done`,
+  folders: `ls ${serverPaths.versions}`,
+  current: `basename "$(readlink -e ${serverPaths.versions}/current)"`,
+  acme: `basename "$(readlink -e ${serverPaths.versions}/node_modules/acme-client)"`,
+  dueRestart: `ls ${serverPaths.dueRestart}`,
   units: `cd /etc/systemd/system; grep -lE 'skein.* up( |$)' *.service *.service.d/*.conf | sed 's|\\.d/.*||' | sort -u |
     while read -r unit; do echo "@unit $unit $(systemctl is-active "$unit") $(systemctl is-enabled "$unit")"; systemctl cat "$unit"; done`,
 }
 
 /** @throws {SkeinError} ERR_SKEIN_SERVER, ERR_SKEIN_UNREACHABLE */
-export async function inspect(shell: Shell): Promise<ServerInfo> {
+export async function inspectServer(shell: Shell): Promise<ServerInfo> {
   const { target } = shell
   const host = await query(shell, hostQuestions)
   const hostname = host.hostname.trim()
   const found = chooseUnit(target, host.units)
   const name = found?.name ?? 'skein.service'
-  const envFiles = [...new Set(found?.envFiles.filter((path) => path !== paths.firstStart))]
-  const written = [paths.command, paths.env, paths.unit(name), paths.dropIn(name), paths.wireGuardModule, paths.wireGuardSockets]
+  const envFiles = [...new Set(found?.envFiles.filter((path) => path !== serverPaths.firstStart))]
+  const written = [
+    serverPaths.command,
+    serverPaths.env,
+    serverPaths.unit(name),
+    serverPaths.dropIn(name),
+    serverPaths.wireGuardModule,
+    serverPaths.wireGuardSockets,
+  ]
   const files = await query(
     shell,
     Object.fromEntries([...written, ...envFiles].map((path) => [path, commandText(['cat', path])])),
   )
   const env = { ...found?.env, ...readEnv(envFiles.map((path) => files[path]).join('\n')) }
-  const flags = expand(found?.flags ?? [], hostname, env)
-  const dir = flagValue(flags, 'dir') ?? env.SKEIN_DIR ?? (found === undefined ? paths.dir : '')
+  const flags = expandUnitArgs(found?.flags ?? [], hostname, env)
+  const dir = flagValue(flags, 'dir') ?? env.SKEIN_DIR ?? (found === undefined ? serverPaths.dir : '')
   if (!dir.startsWith('/')) throw serverError(target, 'unit', `${name} names no absolute directory; add --dir to its ExecStart`)
   const peer = await query(shell, {
     identity: commandText(['cat', `${dir}/identity.json`]),
-    free: `for path in ${commandText([paths.versions, dir])}; do until [ -e "$path" ]; do path=$(dirname "$path"); done; stat -fc '%a %S' "$path"; done`,
+    free: `for path in ${commandText([serverPaths.versions, dir])}; do until [ -e "$path" ]; do path=$(dirname "$path"); done; stat -fc '%a %S' "$path"; done`,
     manual: found === undefined || host.current.trim() !== '' ? '' : manualQuestion(found.program, env.PATH),
   })
   const [root = '', version = '', node] = linesOf(peer.manual)
   const [versions = 0, ofDir = 0] = linesOf(peer.free).map((line) => line.split(' ').reduce((all, each) => all * Number(each), 1))
   const routed = [...host.routes.matchAll(/ src (?!fe80:)(\S+)/g)].map(([, address = '']) => address)
   const arrival = /^(?!127\.)[\d.]+$/.test(shell.arrival ?? '') ? [shell.arrival ?? ''] : []
-  const isOwn = files[paths.unit(name)]?.startsWith(ownMark) === true && found?.startFile === paths.unit(name)
+  const isOwn = files[serverPaths.unit(name)]?.startsWith(ownMark) === true && found?.startFile === serverPaths.unit(name)
   return {
     target,
     machine: host.machine,

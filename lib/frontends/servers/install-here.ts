@@ -4,11 +4,11 @@ import { runWithOptions } from '../../model/call-warnings.js'
 import { connect } from '../../peer/client/connect.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import { parseJoinString } from '../../protocol/security/join-token.js'
-import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
+import { bringSoftware, configureServer, type InstallOptions, prepareInstall } from './carry-out.js'
 import { isConfirmed } from './confirm.js'
 import { type ServerChange, throwIfAny } from './fleet.js'
-import { inspect } from './inspect.js'
-import { planServers, type Work } from './plan.js'
+import { inspectServer } from './inspect.js'
+import { planServers, type ServerWork } from './plan.js'
 import { hasRoutedNetwork } from './routing.js'
 import { wireGuardPort } from './routing-plan.js'
 import { localShell } from './ssh.js'
@@ -38,8 +38,8 @@ async function installOnThisHost(o: InstallServerOptions): Promise<ServerChange>
   const { found = false, join } = o
   if (join !== undefined) parseJoinString(join)
   const shell = localShell(o)
-  const { build, situation } = await prepare(o, { [shell.target]: { name: o.name, address: o.advertise } })
-  const info = await inspect(shell)
+  const { build, planInput } = await prepareInstall(o, { [shell.target]: { name: o.name, address: o.advertise } })
+  const info = await inspectServer(shell)
   const isMember = Boolean(info.identity?.cluster)
   if (found ? join !== undefined : join === undefined && !isMember)
     throw invalidOption('join', 'join: give either --found, or a join string with --join-stdin or SKEIN_JOIN', undefined)
@@ -50,19 +50,19 @@ async function installOnThisHost(o: InstallServerOptions): Promise<ServerChange>
   const nodes = [...info.nodes, ...(isCopyable ? [{ version: process.versions.node, path: process.execPath }] : [])]
   const server = { shell, info: { ...info, nodes } }
   const { works, problems, servers, notes } = planServers({
-    ...situation,
+    ...planInput,
     servers: [server.info],
     cluster,
     firewall: false,
     switchesVersion: true,
   })
   throwIfAny(problems)
-  const work = works[0] as Work
+  const work = works[0] as ServerWork
   const summary = isMember ? `keep the node ${work.name}` : `${found ? 'bootstrap a new' : 'join the'} cluster`
   const plan = { summary, servers, notes }
   if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [] }
   await bringSoftware(server, work, build, o)
-  await configure(server, work, join === undefined ? {} : { join: join.trim() })
+  await configureServer(server, work, join === undefined ? {} : { join: join.trim() })
   const ports = `${work.address?.port} (TCP and UDP) from the other servers, and ${work.webPorts.filter(Boolean).join(' and ')} from anywhere`
   const udpPort = work.routing.bootFile && wireGuardPort(work.flags, work.address?.port)
   const closed = [

@@ -2,13 +2,13 @@
 import { createReadStream } from 'node:fs'
 import { commandText } from '../../base/text/command-text.js'
 import { clusterLabel } from '../../model/data/volume.js'
-import type { Server, ServerInfo } from './inspect.js'
+import type { InspectedServer, ServerInfo } from './inspect.js'
 import { archOf, type NodeSource, oldestNode } from './node-source.js'
-import type { Build, Parcel } from './parcel.js'
 import { type Shell, serverError } from './ssh.js'
-import { paths, type UnitSetup, unitFiles } from './unit.js'
+import type { SkeinBuild, Tarball } from './tarball.js'
+import { serverPaths, type UnitSetup, unitFiles } from './unit.js'
 
-const part = `${paths.versions}/.part`
+const part = `${serverPaths.versions}/.part`
 /** The script of an interrupted run may still be at work. */
 const locked = 'exec 9>/run/skein.lock; flock 9'
 /** A folder gets its name only when it is complete and on the disk. */
@@ -49,7 +49,7 @@ async function enableLiveRestore(shell: Shell): Promise<void> {
 }
 
 /** Installs Docker if it is missing, and starts it. An existing engine keeps its settings. */
-export async function installDocker({ shell, info }: Server): Promise<void> {
+export async function installDocker({ shell, info }: InspectedServer): Promise<void> {
   if (info.docker === 'missing') await enableLiveRestore(shell)
   const script = `if ! command -v dockerd || dpkg-query -Wf '\${Status}' docker.io | grep -E 'unpacked|half'; then
       ${aptInstall} --install-recommends docker.io
@@ -59,7 +59,7 @@ export async function installDocker({ shell, info }: Server): Promise<void> {
 }
 
 /** Leaves out recommended packages, because wireguard-tools recommends a kernel. */
-export async function installPackages({ shell }: Server, packages: readonly string[]): Promise<void> {
+export async function installPackages({ shell }: InspectedServer, packages: readonly string[]): Promise<void> {
   if (packages.length === 0) return
   const script = `${aptInstall} --no-install-recommends "$@"`
   await shell.run(logged(packages.join(', '), '/var/log/skein-packages.log', script), { args: packages })
@@ -74,9 +74,9 @@ function logged(what: string, log: string, script: string): string {
 }
 
 /** Puts this skein and a Node beside the other versions, unless they are there. The peer is not affected. */
-export async function upload(
-  { shell, info }: Server,
-  { skein }: Build,
+export async function uploadRelease(
+  { shell, info }: InspectedServer,
+  { skein }: SkeinBuild,
   { folder, source }: { readonly folder: string; readonly source: NodeSource },
 ): Promise<void> {
   if (info.folders.includes(folder)) return
@@ -100,20 +100,20 @@ export async function upload(
     printf '%s\\n' ${oldestNode} "$version" | sort -CV || fail "is $version, and skein needs ${oldestNode}"`
   await shell.run(script, { args: [from, sha256, archOf(info) ?? ''], input: type === 'file' ? createReadStream(from) : '' })
   const check = `bin/node --input-type=module -e "await import('classic-level'); await import('./dist/npm/index.js')"`
-  await unpack(shell, skein, `${paths.versions}/${folder}`, check)
+  await unpack(shell, skein, `${serverPaths.versions}/${folder}`, check)
 }
 
 /** Every version finds the package there, so an upgrade from a laptop without it cannot lose it. */
-export async function uploadAcme({ shell }: Server, acme: Parcel): Promise<void> {
-  const modules = `${paths.versions}/node_modules`
+export async function uploadAcme({ shell }: InspectedServer, acme: Tarball): Promise<void> {
+  const modules = `${serverPaths.versions}/node_modules`
   await shell.run(`${locked}; rm -rf ${part}; mkdir -p ${modules}`)
   await unpack(shell, acme, `${modules}/.${acme.name}`, ':')
   await link(shell, `.${acme.name}`, `${modules}/acme-client`)
 }
 
-async function unpack(shell: Shell, parcel: Parcel, folder: string, check: string): Promise<void> {
+async function unpack(shell: Shell, tarball: Tarball, folder: string, check: string): Promise<void> {
   const script = `${inPart}; { tar -xzm --no-same-owner && ${check}; } || { rm -rf ${part}; exit 1; }; ${finishPart}`
-  await shell.run(script, { args: [folder], input: parcel.archive() })
+  await shell.run(script, { args: [folder], input: tarball.archive() })
 }
 
 async function link(shell: Shell, to: string, path: string): Promise<void> {
@@ -121,7 +121,7 @@ async function link(shell: Shell, to: string, path: string): Promise<void> {
 }
 
 /** Copies the package that npm has installed, with its neighbours and its Node. An upgrade can then switch back to it. */
-export async function adopt({ shell, info }: Server, folder: string): Promise<void> {
+export async function adoptNpmInstall({ shell, info }: InspectedServer, folder: string): Promise<void> {
   const { root = '', node = '' } = info.unit?.manual ?? {}
   const script = `${locked}; rm -rf ${part}; mkdir -p ${part}/bin ${part}/dist ${part}/node_modules; cd ${part}
     cp "$2/package.json" .; cp -r "$2/dist/npm" dist; cp "$3" bin/node
@@ -130,7 +130,7 @@ export async function adopt({ shell, info }: Server, folder: string): Promise<vo
         */node_modules/*) [ -e "node_modules/\${package##*/}" ] || [ ! -e "$package" ] || cp -rH "$package" node_modules; esac
     done; done
     bin/node --input-type=module -e "await import('classic-level')"; ${finishPart}`
-  await shell.run(script, { args: [`${paths.versions}/${folder}`, root, node] })
+  await shell.run(script, { args: [`${serverPaths.versions}/${folder}`, root, node] })
 }
 
 /** The unit that the server has, for the version in this folder. */
@@ -144,14 +144,18 @@ export function outdatedFiles(info: ServerInfo, folder: string): string[] {
 }
 
 /** Makes an uploaded version the one that the next start runs, and fits the unit to it. */
-export async function switchTo({ shell, info }: Server, folder: string, files = unitFiles(setupOf(info, folder))): Promise<void> {
-  await link(shell, folder, `${paths.versions}/current`)
+export async function switchTo(
+  { shell, info }: InspectedServer,
+  folder: string,
+  files = unitFiles(setupOf(info, folder)),
+): Promise<void> {
+  await link(shell, folder, `${serverPaths.versions}/current`)
   await writeFiles(shell, files)
 }
 
 /** Replaces the files in their order, each at once. Their texts travel on stdin, because they may hold secrets. */
 export async function writeFiles(shell: Shell, files: Readonly<Record<string, string>>): Promise<void> {
-  const modeOf = (path: string) => (path === paths.command ? 755 : path.startsWith('/etc/skein.') ? 600 : 644)
+  const modeOf = (path: string) => (path === serverPaths.command ? 755 : path.startsWith('/etc/skein.') ? 600 : 644)
   const lines = Object.entries(files).map(([path, text]) => `${modeOf(path)} x${Buffer.from(text).toString('base64')} ${path}\n`)
   const script = `${locked}; while read -r mode text path; do
       mkdir -p "\${path%/*}"; (umask 077; echo "\${text#x}" | base64 -d >"$path.new"); chmod "$mode" "$path.new"
@@ -161,9 +165,9 @@ export async function writeFiles(shell: Shell, files: Readonly<Record<string, st
 }
 
 /** Creates the user and its directory. The directory of a node that was removed is moved to `asideAs` first. */
-export async function prepareDirectory({ shell, info }: Server, asideAs: string | undefined): Promise<void> {
+export async function prepareDirectory({ shell, info }: InspectedServer, asideAs: string | undefined): Promise<void> {
   // The removed node's containers would otherwise run on, and share their volumes with the new node's tasks.
-  if (asideAs !== undefined) await stop({ shell, info })
+  if (asideAs !== undefined) await stopPeerUnit({ shell, info })
   const script = `[ -z "$2" ] || mv -T "$1" "$2"
     getent group skein >/dev/null || groupadd --system skein
     id skein >/dev/null 2>&1 || useradd --system --gid skein --home-dir "$1" --shell /usr/sbin/nologin skein
@@ -172,9 +176,9 @@ export async function prepareDirectory({ shell, info }: Server, asideAs: string 
 }
 
 /** Starts or restarts the peer, and returns once it is ready. @throws {SkeinError} ERR_SKEIN_SERVER with the peer's last lines */
-export async function restart({ shell, info }: Server): Promise<void> {
+export async function restartPeerUnit({ shell, info }: InspectedServer): Promise<void> {
   const script = `systemctl enable -q "$1"; since=$(date +%s)
-    if systemctl restart "$1" 2>/dev/null; then rm -f ${paths.dueRestart}
+    if systemctl restart "$1" 2>/dev/null; then rm -f ${serverPaths.dueRestart}
     else echo failed; journalctl --sync || true; journalctl -q -u "$1" --since "@$since" -n 12 -o cat || true; fi`
   const { name } = setupOf(info, '')
   const output = (await shell.run(script, { args: [name] })).trim().replace(/^failed/, ':')
@@ -182,7 +186,7 @@ export async function restart({ shell, info }: Server): Promise<void> {
 }
 
 /** Stops the peer with its containers and its proxy, for good. */
-export async function stop({ shell, info: { unit, dir, identity } }: Server): Promise<void> {
+export async function stopPeerUnit({ shell, info: { unit, dir, identity } }: InspectedServer): Promise<void> {
   if (unit === undefined) return
   // `down` comes first, so that a peer with --keep-tasks stops its containers in order.
   const down = identity === undefined ? ':' : commandText(['skein', 'down', '--dir', dir])
@@ -190,24 +194,24 @@ export async function stop({ shell, info: { unit, dir, identity } }: Server): Pr
 }
 
 /** `skein down` keeps the containers of Compose mode, and finds none at all if the node's directory is lost. */
-export async function removeContainers({ shell }: Server, node: string): Promise<void> {
+export async function removeContainers({ shell }: InspectedServer, node: string): Promise<void> {
   const script = 'docker ps -aq --filter "label=skein.node.id=$1" | xargs -r docker stop | xargs -r docker rm'
   await shell.run(script, { args: [node] })
 }
 
 /** Removes what skein has installed, except packages. `purge` also deletes the directory, the settings and the cluster's volumes. */
-export async function uninstall({ shell, info }: Server, { purge }: { readonly purge: boolean }): Promise<void> {
-  const unit = paths.unit(setupOf(info, '').name)
+export async function uninstallSkein({ shell, info }: InspectedServer, { purge }: { readonly purge: boolean }): Promise<void> {
+  const unit = serverPaths.unit(setupOf(info, '').name)
   const data = `if [ -n "$3" ] && command -v docker >/dev/null; then
       docker volume ls -q --filter "label=${clusterLabel}=$3" | xargs -r docker volume rm
     fi
     # The directory may be a mount point. Its identity goes last, so that a second run still knows the cluster.
     if [ -e "$2/identity.json" ]; then find "$2/" -xdev -mindepth 1 ! -path "$2/identity.json" -delete; rm "$2/identity.json"; fi
     rmdir "$2" 2>/dev/null || true
-    rm -rf "$2".removed-* ${paths.env}; userdel skein 2>/dev/null || true`
+    rm -rf "$2".removed-* ${serverPaths.env}; userdel skein 2>/dev/null || true`
   const script = `${locked}; ${purge ? data : ':'}
-    rm -f ${paths.wireGuardModule} ${paths.wireGuardSockets}
-    rm -rf "$1" "$1.d" ${paths.firstStart} ${paths.dueRestart}; systemctl daemon-reload; systemctl reset-failed "\${1##*/}" 2>/dev/null || true
-    if grep -qs 'Written by skein' ${paths.command}; then rm ${paths.command}; fi; rm -rf ${paths.versions}`
+    rm -f ${serverPaths.wireGuardModule} ${serverPaths.wireGuardSockets}
+    rm -rf "$1" "$1.d" ${serverPaths.firstStart} ${serverPaths.dueRestart}; systemctl daemon-reload; systemctl reset-failed "\${1##*/}" 2>/dev/null || true
+    if grep -qs 'Written by skein' ${serverPaths.command}; then rm ${serverPaths.command}; fi; rm -rf ${serverPaths.versions}`
   await shell.run(script, { args: [unit, info.dir, info.identity?.cluster ?? ''] })
 }

@@ -4,7 +4,7 @@ import { copyInput } from '../../base/copy.js'
 import { messageOf } from '../../base/errors.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import { connectTo, openServers, type ServerContext } from './fleet.js'
-import type { Server } from './inspect.js'
+import type { InspectedServer } from './inspect.js'
 import { installedNode, skeinIn } from './node-source.js'
 import { recordsOf } from './records.js'
 import type { SshOptions } from './ssh.js'
@@ -56,7 +56,7 @@ export async function listServers(
   const row = (
     target: string | undefined,
     node: Node | undefined,
-    info: Server['info'] | undefined,
+    info: InspectedServer['info'] | undefined,
     reason: string,
   ): ListedServer => ({
     target,
@@ -77,7 +77,7 @@ export async function listServers(
 }
 
 /** The last output of a peer that has failed and does not run. Empty for any other. */
-async function lastErrorOf({ shell, info: { unit } }: Server): Promise<string> {
+async function lastErrorOf({ shell, info: { unit } }: InspectedServer): Promise<string> {
   if (unit === undefined || unit.isActive) return ''
   const script = `[ "$(systemctl show -P Result "$1")" != success ] || [ "$(systemctl show -P NRestarts "$1")" != 0 ] || exit 0
     journalctl -q -b -n 1 -o cat "_SYSTEMD_UNIT=$(systemctl show -P Id "$1")"`
@@ -85,7 +85,7 @@ async function lastErrorOf({ shell, info: { unit } }: Server): Promise<string> {
   return line && `its peer has failed: ${line}`
 }
 
-function statusDetail(node: Node | undefined, info: Server['info'] | undefined): string {
+function statusDetail(node: Node | undefined, info: InspectedServer['info'] | undefined): string {
   if (node === undefined) return 'it is not a node of the cluster'
   if (info && info.identity === undefined) return 'its directory is empty; run skein server rm, and then add'
   if (node.state === 'down' && info?.unit?.isActive)

@@ -1,7 +1,7 @@
 /** Chooses the Node that a version of skein gets for itself. Pure. */
 import { passedEndOfLife } from '../../model/nodes/node-releases.js'
 import type { ServerInfo } from './inspect.js'
-import { paths } from './unit.js'
+import { serverPaths } from './unit.js'
 
 /** Where servers get Node. By default a server's own is copied if it is new enough, and otherwise the official archive is downloaded. */
 export interface NodeOptions {
@@ -71,7 +71,7 @@ function copySource(host: Host): NodeSource | undefined {
   const label = (newest === installed && host.current?.split(separator)[1]) || version
   // An earlier download is replaced when a release of skein pins a later one.
   const isDownload =
-    label === version && usable.every((each) => each.version !== version || each.path.startsWith(`${paths.versions}/`))
+    label === version && usable.every((each) => each.version !== version || each.path.startsWith(`${serverPaths.versions}/`))
   return isDownload && isBehindPin(version) ? undefined : { type: 'copy', from: path, sha256: '', version, label }
 }
 

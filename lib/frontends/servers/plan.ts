@@ -1,17 +1,17 @@
 /** Decides what `server add` and `server install` do on each server, and what forbids it. Pure. */
 import { formatHostPort } from '../../base/host-port.js'
 import { commandText } from '../../base/text/command-text.js'
-import { memory } from '../../base/text/size-text.js'
-import { type Draft, draftServers, type KnownNode, realNodes, type Situation } from './draft.js'
+import { formatMemory } from '../../base/text/size-text.js'
+import { draftServers, type KnownNode, realNodes, type ServerDraft, type ServerPlanInput } from './draft.js'
 import { admittedSources } from './firewall.js'
 import { hostsOf, peerRules, wireGuardRules } from './firewall-plan.js'
 import { archOf, describeNodeSource, nodeWarnings, oldestNode, skeinIn } from './node-source.js'
 import { planRouting, type RoutingWork, routingBlockers, routingNeed, routingSteps } from './routing-plan.js'
-import { changeFlags, flagValue, inherited, letsEncrypt, webPorts } from './settings.js'
+import { changeFlags, flagValue, inheritedSettings, letsEncrypt, webPorts } from './settings.js'
 import { serverError } from './ssh.js'
-import { expand, paths } from './unit.js'
+import { expandUnitArgs, serverPaths } from './unit.js'
 
-export interface Work extends Draft {
+export interface ServerWork extends ServerDraft {
   readonly rules: readonly string[]
   /** Addresses that skein's ufw rules admit, but that no server has any more. */
   readonly staleSources: readonly string[]
@@ -24,24 +24,24 @@ const megabyte = 1024 ** 2
 const needed = { versions: 250 * megabyte, dir: 200 * megabyte, docker: 600 * megabyte }
 
 /** `works` are in the order of the servers. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for settings that a peer would refuse */
-export function planServers(situation: Situation) {
-  const nodes = realNodes(situation)
-  const drafts = draftServers(situation)
+export function planServers(planInput: ServerPlanInput) {
+  const nodes = realNodes(planInput)
+  const drafts = draftServers(planInput)
   const promoted = toPromote(drafts, nodes)
-  const others = nodes.filter(({ id }) => !situation.servers.some(({ identity }) => identity?.node === id))
-  const seesAll = situation.cluster?.nodes !== undefined && others.length === 0
+  const others = nodes.filter(({ id }) => !planInput.servers.some(({ identity }) => identity?.node === id))
+  const seesAll = planInput.cluster?.nodes !== undefined && others.length === 0
   const inUse = drafts.flatMap((each) => [...hostsOf(each), ...each.info.interfaces])
-  const need = routingNeed({ isRequested: situation.routed, isInUse: situation.cluster?.isRouted })
+  const need = routingNeed({ isRequested: planInput.routed, isInUse: planInput.cluster?.isRouted })
   const members = { servers: drafts, others }
-  const rulesOf = (own: Draft) => [...peerRules(own, members), ...(need ? wireGuardRules(own, members) : [])]
-  const unprepared = routingBlockers(situation.servers, need)
+  const rulesOf = (own: ServerDraft) => [...peerRules(own, members), ...(need ? wireGuardRules(own, members) : [])]
+  const unprepared = routingBlockers(planInput.servers, need)
   const works = drafts.map(
-    (each): Work => ({
+    (each): ServerWork => ({
       ...each,
-      rules: situation.firewall ? rulesOf(each) : [],
+      rules: planInput.firewall ? rulesOf(each) : [],
       routing: planRouting(each.info, need),
       staleSources:
-        situation.firewall && seesAll ? admittedSources(each.info.ufw ?? []).filter((source) => !inUse.includes(source)) : [],
+        planInput.firewall && seesAll ? admittedSources(each.info.ufw ?? []).filter((source) => !inUse.includes(source)) : [],
       isPromoted: promoted.includes(each),
     }),
   )
@@ -49,7 +49,7 @@ export function planServers(situation: Situation) {
   return {
     works,
     servers: servers.filter(({ steps }) => steps.length > 0),
-    notes: [...new Set(works.flatMap((work) => [...notesOf(work, situation)])), ...unprepared.notes],
+    notes: [...new Set(works.flatMap((work) => [...notesOf(work, planInput)])), ...unprepared.notes],
     /** The nodes that this run cannot change. */
     skipped: others.map(({ name, state }) =>
       state === 'down'
@@ -57,7 +57,7 @@ export function planServers(situation: Situation) {
         : `node ${name} is not among the servers that respond, and stays as it is; skein server add user@host includes it`,
     ),
     problems: [
-      ...works.flatMap((work) => [...problemsOf(work, situation), ...shortagesOf(work, situation)]),
+      ...works.flatMap((work) => [...problemsOf(work, planInput), ...shortagesOf(work, planInput)]),
       ...others.flatMap((node) => conflictWith(node, works) ?? []),
       ...unprepared.problems,
     ],
@@ -65,7 +65,7 @@ export function planServers(situation: Situation) {
 }
 
 /** Why a node that none of the servers runs forbids the plan. */
-function conflictWith({ name, role, address }: KnownNode, works: readonly Work[]) {
+function conflictWith({ name, role, address }: KnownNode, works: readonly ServerWork[]) {
   // Beside its dead node, a reinstalled server would get another name, and the dead node would keep its vote.
   const heir = works.find((work) => work.isNew && work.address && formatHostPort(work.address) === address)?.info.target
   if (heir !== undefined) {
@@ -77,12 +77,12 @@ function conflictWith({ name, role, address }: KnownNode, works: readonly Work[]
   return serverError(name, 'unlisted', 'this manager would keep the old settings; also name it as user@host, or remove its node')
 }
 
-export function isManager({ start, isNew, info }: Draft): boolean {
+export function isManager({ start, isNew, info }: ServerDraft): boolean {
   return isNew ? start === 'found' : info.identity?.role === 'manager'
 }
 
-function toPromote(drafts: readonly Draft[], nodes: readonly KnownNode[]): readonly Draft[] {
-  const nodeOf = ({ info }: Draft) => nodes.find(({ id }) => id === info.identity?.node)
+function toPromote(drafts: readonly ServerDraft[], nodes: readonly KnownNode[]): readonly ServerDraft[] {
+  const nodeOf = ({ info }: ServerDraft) => nodes.find(({ id }) => id === info.identity?.node)
   const unlisted = drafts.filter((each) => nodeOf(each) === undefined && isManager(each))
   const managers = nodes.filter(({ role, becoming }) => (becoming ?? role) === 'manager').length + unlisted.length
   const workers = drafts.filter((each) => !isManager(each) && nodeOf(each)?.becoming === undefined && each.address !== undefined)
@@ -90,7 +90,7 @@ function toPromote(drafts: readonly Draft[], nodes: readonly KnownNode[]): reado
   return managers > 0 && managers + workers.length >= 3 ? workers.slice(0, Math.max(0, 3 - managers)) : []
 }
 
-function* stepsOf(work: Work): Generator<string> {
+function* stepsOf(work: ServerWork): Generator<string> {
   const { info, folder, start, name, address, adoptAs } = work
   const { unit } = info
   if (work.needsDocker)
@@ -114,12 +114,13 @@ function* stepsOf(work: Work): Generator<string> {
 }
 
 function* notesOf(
-  work: Work,
-  { build, cluster, chosen, wallMs, node, nodeMirror, switchesVersion }: Situation,
+  work: ServerWork,
+  { build, cluster, chosen, wallMs, node, nodeMirror, switchesVersion }: ServerPlanInput,
 ): Generator<string> {
   const { info, flags, folder, start, address } = work
   const before = info.unit?.expanded.flags ?? []
-  const format = (args: readonly string[]) => commandText(expand(changeFlags([], inherited(args, {}).flags ?? {}), '', {}))
+  const format = (args: readonly string[]) =>
+    commandText(expandUnitArgs(changeFlags([], inheritedSettings(args, {}).flags ?? {}), '', {}))
   if (format(flags) !== format(before)) yield `settings: ${format(flags) || 'none'}`
   const directory = flagValue(flags, 'acme-directory')
   const authority = directory === letsEncrypt ? "Let's Encrypt (https://letsencrypt.org/repository/)" : directory
@@ -138,7 +139,7 @@ function* notesOf(
     yield `${info.target} has joined already, and keeps its address; --advertise in its unit changes that`
 }
 
-function* problemsOf(work: Work, { cluster, build }: Situation) {
+function* problemsOf(work: ServerWork, { cluster, build }: ServerPlanInput) {
   const { info, needsDocker } = work
   const { identity, unit, docker, dir } = info
   const problem = (reason: string, text: string) => serverError(info.target, reason, text)
@@ -170,7 +171,7 @@ function* problemsOf(work: Work, { cluster, build }: Situation) {
 }
 
 /** Ports that are taken, and disks that are full. */
-function* shortagesOf(work: Work, { build }: Situation) {
+function* shortagesOf(work: ServerWork, { build }: ServerPlanInput) {
   const { info, address, folder } = work
   const { target, unit, freeBytes } = info
   // An installed peer holds its own ports, and so may the proxy that it has left running.
@@ -184,7 +185,7 @@ function* shortagesOf(work: Work, { build }: Situation) {
   }
   const isThere = skeinIn(folder) === build.skein ? info.folders.includes(folder) : work.adoptAs === undefined
   const disks = [
-    [paths.versions, freeBytes.versions, isThere ? 0 : needed.versions],
+    [serverPaths.versions, freeBytes.versions, isThere ? 0 : needed.versions],
     [
       info.dir,
       freeBytes.dir,
@@ -192,5 +193,9 @@ function* shortagesOf(work: Work, { build }: Situation) {
     ],
   ] as const
   for (const [path, free, bytes] of disks.filter(([, free, bytes]) => free < bytes))
-    yield serverError(target, 'disk', `the disk of ${path} is full: ${memory(free)} are free, and ${memory(bytes)} are needed`)
+    yield serverError(
+      target,
+      'disk',
+      `the disk of ${path} is full: ${formatMemory(free)} are free, and ${formatMemory(bytes)} are needed`,
+    )
 }

@@ -9,7 +9,7 @@ import { allNamespaces, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { Status } from '../../protocol/contract/status.js'
-import { type Leaver, type Removal, successorsOf } from './remove-plan.js'
+import { type LeavingServer, type ServerRemoval, successorsOf } from './remove-plan.js'
 import { serverError } from './ssh.js'
 import { isVoter } from './upgrade-plan.js'
 
@@ -19,7 +19,7 @@ interface RemovalCheck {
 }
 
 /** Removing all servers ends the cluster, so nothing is checked then. */
-export async function checkRemoval(client: Client | undefined, removal: Removal): Promise<RemovalCheck> {
+export async function checkRemoval(client: Client | undefined, removal: ServerRemoval): Promise<RemovalCheck> {
   if (client === undefined || removal.staying.length === 0) return { blockers: [], notes: [] }
   const drains = await Promise.all(removal.leavers.map((leaver) => checkDrain(client, leaver, removal)))
   const quorum = quorumBlockers(removal, (await client.clusterStatus()).quorum)
@@ -31,7 +31,7 @@ export async function checkRemoval(client: Client | undefined, removal: Removal)
 }
 
 /** A drain's plan has only the services with tasks. A sleeping, stopped or scheduled one would fail at its next start. */
-async function checkIdleServices(client: Client, removal: Removal): Promise<readonly string[]> {
+async function checkIdleServices(client: Client, removal: ServerRemoval): Promise<readonly string[]> {
   const { leavers, staying } = removal
   const { items } = await client.namespace(allNamespaces).services.list()
   return items.flatMap((service) => {
@@ -47,7 +47,7 @@ async function checkIdleServices(client: Client, removal: Removal): Promise<read
 }
 
 /** Evaluates the cluster's own plan for the node's drain. `services` are the qualified names of those that have tasks there. */
-export async function checkDrain(client: Client, { target, node }: Leaver, { leavers, force }: Removal) {
+export async function checkDrain(client: Client, { target, node }: LeavingServer, { leavers, force }: ServerRemoval) {
   const result = { blockers: [] as unknown[], notes: [] as string[], services: [] as string[], hasDatabase: false }
   if (node === undefined || node.state === 'down') return result
   const plans = await client.nodes.planDrain(node.id).catch((error: unknown): readonly DrainedService[] => {
@@ -87,7 +87,7 @@ export async function checkDrain(client: Client, { target, node }: Leaver, { lea
  * The rule by which the leader refuses a demotion, applied to the end state: a majority of the remaining voters must respond.
  * `doctor` evaluates a stop instead, after which the manager still counts as a voter.
  */
-function quorumBlockers(removal: Removal, { voters, reachable }: Status['quorum']): unknown[] {
+function quorumBlockers(removal: ServerRemoval, { voters, reachable }: Status['quorum']): unknown[] {
   const leaving = removal.leavers.filter(({ node }) => node !== undefined && isVoter(node))
   if (leaving[0] === undefined) return []
   const isUp = (node: Node | undefined) => node?.state === 'ready'
@@ -111,7 +111,7 @@ function quorumBlockers(removal: Removal, { voters, reachable }: Status['quorum'
 }
 
 /** Remaining nodes that reach the others only through this manager. A successor changes the links, so the leader decides then. */
-async function checkLinks(client: Client, { target, node }: Leaver, removal: Removal): Promise<unknown[]> {
+async function checkLinks(client: Client, { target, node }: LeavingServer, removal: ServerRemoval): Promise<unknown[]> {
   if (node === undefined || !isVoter(node) || node.state !== 'ready' || successorsOf(removal).length > 0) return []
   const stays = (name: string) => removal.staying.some((each) => each.name === name)
   const { findings } = await client.doctor({ node: node.id })

@@ -14,14 +14,14 @@ import type { ServerRecord } from './records.js'
 import { serverError } from './ssh.js'
 
 /** A server that does not respond has a `failure` in place of `info`. One that is not in the cluster has no `node`. */
-export interface Leaver extends ServerRecord {
+export interface LeavingServer extends ServerRecord {
   readonly failure: unknown
   /** Whether the context names it. */
   readonly isKnown: boolean
 }
 
-export interface Removal {
-  readonly leavers: readonly Leaver[]
+export interface ServerRemoval {
+  readonly leavers: readonly LeavingServer[]
   /** Undefined if there is no cluster to ask. */
   readonly cluster: string | undefined
   readonly staying: readonly Node[]
@@ -31,7 +31,7 @@ export interface Removal {
   readonly force: boolean
 }
 
-export function removalBlockers(removal: Removal): unknown[] {
+export function removalBlockers(removal: ServerRemoval): unknown[] {
   return removal.leavers.flatMap((leaver) => {
     const { target, info, failure, node, isKnown } = leaver
     if (info === undefined && node === undefined && !isKnown) return [failure]
@@ -46,7 +46,7 @@ export function removalBlockers(removal: Removal): unknown[] {
 }
 
 /** A removal that was interrupted has passed the check of the data, and has disabled a unit. */
-function isBlindPurge({ cluster, leavers, purge, force }: Removal): boolean {
+function isBlindPurge({ cluster, leavers, purge, force }: ServerRemoval): boolean {
   return purge && !force && cluster === undefined && leavers.every(({ info, isKnown }) => isKnown && info?.unit?.isEnabled)
 }
 
@@ -62,10 +62,10 @@ function otherClusterOf(
   return isForeign ? identity?.cluster : undefined
 }
 
-function boundData({ target, node }: Leaver, { volumes, staying, force }: Removal): unknown[] {
+function boundData({ target, node }: LeavingServer, { volumes, staying, force }: ServerRemoval): unknown[] {
   if (node === undefined || (force && (staying.length === 0 || node.state === 'down'))) return []
   const to = staying.find(({ state, availability }) => state === 'ready' && availability === 'active')
-  const hintOf = ({ name, namespace }: Removal['volumes'][number]): string => {
+  const hintOf = ({ name, namespace }: ServerRemoval['volumes'][number]): string => {
     const command = (...args: string[]) =>
       commandText(['skein', 'volume', ...args, ...(namespace ? ['--namespace', namespace] : [])])
     if (node.state === 'down') return `restore it from a snapshot with ${command('restore', name)}, or add --force`
@@ -79,12 +79,12 @@ function boundData({ target, node }: Leaver, { volumes, staying, force }: Remova
     .map((each) => serverError(target, 'data', `${each.name} has its data there; ${hintOf(each)}`))
 }
 
-function boundTo(node: Node | undefined, volumes: Removal['volumes']): Removal['volumes'] {
+function boundTo(node: Node | undefined, volumes: ServerRemoval['volumes']): ServerRemoval['volumes'] {
   return volumes.filter((volume) => node !== undefined && volume.node === node.id && !volume.isUnchanged)
 }
 
 /** In a context that lacks its node's id, a dead server under an ssh alias cannot be matched. Its node then keeps its vote. */
-export function warningsOf({ leavers, staying }: Removal): string[] {
+export function warningsOf({ leavers, staying }: ServerRemoval): string[] {
   const unmatched = leavers.filter(({ node, info }) => node === undefined && info?.identity === undefined)
   const targets = unmatched.map(({ target }) => target).join(' or ')
   const dead = targets === '' ? [] : staying.filter(({ state }) => state === 'down')
@@ -95,7 +95,7 @@ export function warningsOf({ leavers, staying }: Removal): string[] {
 }
 
 /** The workers that replace leaving managers: up to three managers, or one in a cluster of fewer servers. */
-export function successorsOf({ leavers, staying }: Removal): readonly Node[] {
+export function successorsOf({ leavers, staying }: ServerRemoval): readonly Node[] {
   const managers = staying.filter(({ role }) => role === 'manager').length
   const workers = staying.filter(({ role, state, address }) => role === 'worker' && state === 'ready' && address !== '')
   const wanted = managers + workers.length >= 3 ? 3 : 1
@@ -103,7 +103,7 @@ export function successorsOf({ leavers, staying }: Removal): readonly Node[] {
 }
 
 /** @param notes What the cluster's own checks have found. */
-export function removalPlan(removal: Removal, notes: readonly string[] = []): ServerPlan {
+export function removalPlan(removal: ServerRemoval, notes: readonly string[] = []): ServerPlan {
   const { leavers, cluster, staying, copies } = removal
   const successors = successorsOf(removal).map(({ name }) => ({ target: name, steps: ['become a manager'] }))
   const managers = staying.filter(({ role }) => role === 'manager').length + successors.length
@@ -124,7 +124,7 @@ export function removalPlan(removal: Removal, notes: readonly string[] = []): Se
   }
 }
 
-function* stepsOf({ info, node }: Leaver, { cluster, staying, purge, volumes }: Removal): Generator<string> {
+function* stepsOf({ info, node }: LeavingServer, { cluster, staying, purge, volumes }: ServerRemoval): Generator<string> {
   const moving = node?.state === 'down' ? '' : `move its tasks (${node?.tasks}) and stored images away, and `
   if (node && staying.length > 0) yield `${moving}remove the ${node.role} ${node.name}`
   for (const { name, copies, binding } of boundTo(node, volumes)) {

@@ -1,6 +1,6 @@
 /** `server rm`: takes servers out of their cluster, and uninstalls skein. */
 import { parseHostPort } from '../../base/host-port.js'
-import { notify } from '../../base/user-code.js'
+import { notifyListener } from '../../base/user-code.js'
 import { runWithOptions } from '../../model/call-warnings.js'
 import { allNamespaces, qualifiedName } from '../../model/tenants/namespace.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
@@ -11,22 +11,22 @@ import { deleteRules } from './firewall.js'
 import {
   type ChangeOptions,
   changeRole,
-  claim,
+  claimServers,
   connectTo,
   openServers,
+  retryUntil,
   type ServerChange,
   type ServerContext,
   throwIfAny,
-  until,
   withManagers,
 } from './fleet.js'
-import type { Server, ServerInfo } from './inspect.js'
-import { removeContainers, stop, uninstall } from './install.js'
+import type { InspectedServer, ServerInfo } from './inspect.js'
+import { removeContainers, stopPeerUnit, uninstallSkein } from './install.js'
 import { findRecord, isSameServer, recordsOf, withTargets } from './records.js'
 import { checkDrain, checkRemoval } from './remove-checks.js'
-import { type Leaver, type Removal, removalBlockers, removalPlan, successorsOf, warningsOf } from './remove-plan.js'
+import { type LeavingServer, removalBlockers, removalPlan, type ServerRemoval, successorsOf, warningsOf } from './remove-plan.js'
 import { serverError } from './ssh.js'
-import { weakened } from './upgrade-plan.js'
+import { degradedServices } from './upgrade-plan.js'
 
 /** The options of `removeServers`. */
 export interface RemoveOptions extends ChangeOptions {
@@ -62,7 +62,7 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   const unstored = named.filter((target) => !stored.includes(target))
   await using further = await openServers(unstored, o)
   const servers = [...known.servers, ...further.servers]
-  await claim(servers)
+  await claimServers(servers)
   const serverOf = (target: string) => servers.find(({ info }) => info.target === target)
   const recordsFor = (targets: readonly string[], nodes: readonly Node[]) => recordsOf({ ...context, targets }, servers, nodes)
   const leaving = recordsFor(named, lookedUp)
@@ -77,7 +77,7 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   const unclaimed = nodes.filter(({ id }) => !known.servers.some(({ info }) => info.identity?.node === id))
   const leavers = recordsFor(named, nodes)
     .filter((each, at, all) => all.findIndex((other) => isSameServer(each, other)) === at)
-    .map((record): Leaver => {
+    .map((record): LeavingServer => {
       const { target } = record
       return { ...record, failure: known.failures.get(target) ?? further.failures.get(target), isKnown: stored.includes(target) }
     })
@@ -98,7 +98,11 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   const connect = client && context && staying.length > 0 ? withManagers(context.connect, (await client.nodes.list()).items) : ''
   for (const leaver of leavers) {
     await cleanUp(leaver, serverOf(leaver.target), stayers, purge)
-    notify('onProgress', o.onProgress, `${leaver.target}: ${leaver.info === undefined ? 'is forgotten' : 'skein is uninstalled'}`)
+    notifyListener(
+      'onProgress',
+      o.onProgress,
+      `${leaver.target}: ${leaver.info === undefined ? 'is forgotten' : 'skein is uninstalled'}`,
+    )
   }
   if (context !== undefined) await o.onContext?.(withTargets({ ...context, connect }, rest, servers))
   const unmatched = recordsFor(rest, nodes).filter(({ info, node }) => info === undefined && node === undefined)
@@ -109,7 +113,7 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
 }
 
 /** Only the cluster can name the node of a server that is dead or was emptied. Empty if there is no such server. */
-async function lookUpNodes(servers: readonly Server[], o: RemoveOptions): Promise<readonly Node[]> {
+async function lookUpNodes(servers: readonly InspectedServer[], o: RemoveOptions): Promise<readonly Node[]> {
   const targets = servers.flatMap(({ info }) => (info.identity ? info.target : []))
   if (o.context === undefined || targets.length === 0 || targets.length === o.context.targets.length) return []
   try {
@@ -131,15 +135,15 @@ function hasQuorum(all: readonly (ServerInfo | undefined)[]): boolean {
   return managers.filter((info) => info?.unit?.isActive).length * 2 > managers.length
 }
 
-async function dataOf(client: Client | undefined): Promise<Pick<Removal, 'volumes' | 'copies'>> {
+async function dataOf(client: Client | undefined): Promise<Pick<ServerRemoval, 'volumes' | 'copies'>> {
   const { volumes } = client?.namespace(allNamespaces) ?? {}
   return { volumes: (await volumes?.list())?.items ?? [], copies: (await volumes?.copies())?.items ?? [] }
 }
 
 async function leaveCluster(
   client: Client,
-  removal: Removal,
-  serverOf: (target: string) => Server | undefined,
+  removal: ServerRemoval,
+  serverOf: (target: string) => InspectedServer | undefined,
   o: RemoveOptions,
 ) {
   const active = removal.leavers.flatMap(({ node }) => (node?.availability === 'active' ? node.id : []))
@@ -153,7 +157,7 @@ async function leaveCluster(
     for (const leaver of removal.leavers) await moveTasks(client, leaver, removal, o)
     for (const { id, name } of successorsOf(removal)) await changeRole(client, name, id, 'promote', o)
     // A dead manager leaves first, because it counts against the quorum.
-    const isDown = ({ node }: Leaver) => Number(node?.state === 'down')
+    const isDown = ({ node }: LeavingServer) => Number(node?.state === 'down')
     for (const { target, node } of removal.leavers.toSorted((a, b) => isDown(b) - isDown(a)))
       if (node !== undefined) await leave(client, target, node, serverOf(target), o)
   } catch (error) {
@@ -167,7 +171,7 @@ async function leaveCluster(
 }
 
 /** Drains the node. A plan assumes that tasks start, so this also waits until they have. */
-async function moveTasks(client: Client, leaver: Leaver, removal: Removal, o: RemoveOptions): Promise<void> {
+async function moveTasks(client: Client, leaver: LeavingServer, removal: ServerRemoval, o: RemoveOptions): Promise<void> {
   const { target, node } = leaver
   if (node === undefined || node.state === 'down') return
   // The tasks of the server before may have used up the capacity.
@@ -177,17 +181,28 @@ async function moveTasks(client: Client, leaver: Leaver, removal: Removal, o: Re
   const before = await list()
   const { drain } = await client.nodes.drain(node.id, { wait: true, signal: o.signal, ...(hasDatabase && { moveVolumes: true }) })
   for (const task of drain?.stopped ?? [])
-    notify('onProgress', o.onProgress, `${target}: ${task} was stopped before a replacement ran`)
+    notifyListener('onProgress', o.onProgress, `${target}: ${task} was stopped before a replacement ran`)
   for (const name of removal.force ? [] : services) {
     const own = before.filter((each) => qualifiedName(each, each.name) === name)
-    await until(target, `service ${name} runs on the other servers`, o, async () => weakened(own, await list()).length === 0)
+    await retryUntil(
+      target,
+      `service ${name} runs on the other servers`,
+      o,
+      async () => degradedServices(own, await list()).length === 0,
+    )
   }
 }
 
-async function leave(client: Client, target: string, node: Node, server: Server | undefined, o: RemoveOptions): Promise<void> {
+async function leave(
+  client: Client,
+  target: string,
+  node: Node,
+  server: InspectedServer | undefined,
+  o: RemoveOptions,
+): Promise<void> {
   if (node.state !== 'down') {
     // The server that has left before may have held the second copy of an image or of sent files.
-    await until(target, 'each stored image and file has a second replica', o, async () => {
+    await retryUntil(target, 'each stored image and file has a second replica', o, async () => {
       const { findings } = await client.doctor({ node: node.id })
       return !findings.some(
         ({ check, reasons, unknown }) =>
@@ -196,22 +211,27 @@ async function leave(client: Client, target: string, node: Node, server: Server 
     })
     if (node.role === 'manager') await changeRole(client, target, node.id, 'demote', o)
   }
-  if (server !== undefined) await stop(server)
+  if (server !== undefined) await stopPeerUnit(server)
   if (server?.info.docker === 'running' && server.info.identity === undefined) await removeContainers(server, node.id)
-  await until(target, 'its node is removed', o, async () => {
+  await retryUntil(target, 'its node is removed', o, async () => {
     if ((await client.nodes.list()).items.some(({ id }) => id === node.id)) await client.nodes.remove(node.id, { force: true })
     return true
   })
-  notify('onProgress', o.onProgress, `${target}: has left the cluster`)
+  notifyListener('onProgress', o.onProgress, `${target}: has left the cluster`)
 }
 
-async function cleanUp({ info, node }: Leaver, server: Server | undefined, stayers: readonly Server[], purge: boolean) {
+async function cleanUp(
+  { info, node }: LeavingServer,
+  server: InspectedServer | undefined,
+  stayers: readonly InspectedServer[],
+  purge: boolean,
+) {
   const sources = [...(info?.addresses ?? []), parseHostPort(node?.address ?? '')?.host ?? '']
   for (const each of stayers) await deleteRules(each.shell, each.info.ufw ?? [], sources)
   if (server === undefined) return
-  await stop(server)
+  await stopPeerUnit(server)
   await deleteRules(server.shell, server.info.ufw ?? [])
   const { docker, identity } = server.info
   if (purge && docker === 'running' && identity !== undefined) await removeContainers(server, identity.node)
-  await uninstall(server, { purge })
+  await uninstallSkein(server, { purge })
 }

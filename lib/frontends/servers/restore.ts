@@ -6,7 +6,7 @@ import { differenceOf, type RunHead, type RunRequest, restoreMarkerFile } from '
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { RestoreVolumesOptions } from '../../protocol/contract/data/rebuild.js'
-import type { Server } from './inspect.js'
+import type { InspectedServer } from './inspect.js'
 import { type Shell, serverError } from './ssh.js'
 
 /** The off-site run from which `addServers` founds the cluster. */
@@ -18,14 +18,18 @@ export interface RestoreServersOptions extends Omit<RunSource, 'signal'>, Pick<R
 }
 
 /** @internal */
-export type Founding = Awaited<ReturnType<typeof openFounding>>
+export type FoundingBackup = Awaited<ReturnType<typeof openFounding>>
 
 /**
  * Opens the run, before any server is changed. Servers that have a cluster must have got it from an earlier call.
  * @throws {SkeinError} ERR_SKEIN_SERVER, and the errors of opening a run
  * @internal
  */
-export async function openFounding(o: RestoreServersOptions, servers: readonly Server[], signal: AbortSignal | undefined) {
+export async function openFounding(
+  o: RestoreServersOptions,
+  servers: readonly InspectedServer[],
+  signal: AbortSignal | undefined,
+) {
   const { rehearse: isRehearsal = false, skipCompletedJobs, onProgress, run: requested, ...source } = o
   rejectNonBooleans('addServers', { rehearse: isRehearsal, skipCompletedJobs })
   const earlier = await earlierRun(servers, { url: source.url, run: requested, isRehearsal, skipCompletedJobs })
@@ -56,9 +60,9 @@ export async function openFounding(o: RestoreServersOptions, servers: readonly S
   }
 }
 
-async function earlierRun(servers: readonly Server[], requested: RunRequest): Promise<string | undefined> {
+async function earlierRun(servers: readonly InspectedServer[], requested: RunRequest): Promise<string | undefined> {
   const members = servers.filter(({ info }) => info.identity?.cluster)
-  const read = ({ shell, info }: Server) =>
+  const read = ({ shell, info }: InspectedServer) =>
     shell.run('cat "$1" 2>/dev/null || true', { args: [`${info.dir}/${restoreMarkerFile}`] })
   const [text] = (await Promise.all(members.map(read))).filter(Boolean)
   const marker = text === undefined ? undefined : (JSON.parse(text) as RunRequest)

@@ -3,7 +3,7 @@ import { parseHostPort } from '../../base/host-port.js'
 import type { ServerInfo } from './inspect.js'
 import { flagValue } from './settings.js'
 import { serverError } from './ssh.js'
-import { paths } from './unit.js'
+import { serverPaths } from './unit.js'
 
 /** Why servers are prepared: the caller has asked for it, or the cluster has a routed network. */
 export type RoutingNeed = 'requested' | 'in-use'
@@ -24,7 +24,7 @@ export function routingNeed(o: Readonly<Record<'isRequested' | 'isInUse', boolea
 
 export function planRouting(info: ServerInfo, need: RoutingNeed | undefined): RoutingWork {
   if (need === undefined) return { packages: [], bootFile: undefined }
-  const bootFile = info.hasWireGuardModule ? paths.wireGuardModule : paths.wireGuardSockets
+  const bootFile = info.hasWireGuardModule ? serverPaths.wireGuardModule : serverPaths.wireGuardSockets
   return { packages: info.isDebian ? missingPackages(info) : [], bootFile: info.files[bootFile] ? undefined : bootFile }
 }
 
@@ -36,8 +36,8 @@ function missingPackages({ networkTools, hasWireGuardModule }: ServerInfo): stri
 
 export function* routingSteps({ packages, bootFile }: RoutingWork): Generator<string> {
   if (packages.length > 0) yield `install ${packages.join(', ')} from the distribution, for routed networks`
-  if (bootFile === paths.wireGuardModule) yield `load the kernel module wireguard, now and at boot (${bootFile})`
-  if (bootFile === paths.wireGuardSockets) yield `create /run/wireguard for wireguard-go, now and at boot (${bootFile})`
+  if (bootFile === serverPaths.wireGuardModule) yield `load the kernel module wireguard, now and at boot (${bootFile})`
+  if (bootFile === serverPaths.wireGuardSockets) yield `create /run/wireguard for wireguard-go, now and at boot (${bootFile})`
 }
 
 /** A server that skein cannot prepare stops only a run that has asked for routed networks. */

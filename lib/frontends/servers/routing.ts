@@ -4,10 +4,10 @@ import { ownMark } from '../../model/legacy-text/markers.js'
 import { routedLevel } from '../../model/routed/network.js'
 import { allNamespaces } from '../../model/tenants/namespace.js'
 import type { Client } from '../../protocol/contract/cluster.js'
-import type { Server } from './inspect.js'
+import type { InspectedServer } from './inspect.js'
 import { writeFiles } from './install.js'
 import type { RoutingWork } from './routing-plan.js'
-import { paths } from './unit.js'
+import { serverPaths } from './unit.js'
 
 export async function hasRoutedNetwork(client: Client): Promise<boolean> {
   const { level = 1 } = await client.clusterStatus()
@@ -21,12 +21,12 @@ export async function hasRoutedNetwork(client: Client): Promise<boolean> {
 }
 
 /** Needs the peer's user to exist. The file is written last, so that the next run repeats an interrupted step. */
-export async function enableWireGuard({ shell, info }: Server, { bootFile }: RoutingWork): Promise<void> {
-  if (bootFile === paths.wireGuardModule) {
+export async function enableWireGuard({ shell, info }: InspectedServer, { bootFile }: RoutingWork): Promise<void> {
+  if (bootFile === serverPaths.wireGuardModule) {
     await shell.run('[ -d /sys/module/wireguard ] || modprobe wireguard')
     await writeFiles(shell, { [bootFile]: `${ownMark}\nwireguard\n` })
   }
-  if (bootFile === paths.wireGuardSockets) {
+  if (bootFile === serverPaths.wireGuardSockets) {
     // Not the unit's RuntimeDirectory, which systemd deletes when the peer stops: wireguard-go exits when its socket goes.
     const user = info.unit ? await shell.run('systemctl show -p User --value "$1"', { args: [info.unit.name] }) : 'skein'
     const input = `${ownMark}\nd /run/wireguard 0700 ${user.trim() || 'root'} - -\n`

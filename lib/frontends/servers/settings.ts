@@ -2,7 +2,7 @@
 import { resolvePeerOptions } from '../../peer/options.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import { sharedFlags } from './shared-flags.js'
-import { literal } from './unit.js'
+import { systemdLiteral } from './unit.js'
 
 /** Settings for every server. Those that are not named stay as they are. */
 export interface ServerSettings {
@@ -83,7 +83,7 @@ export function changeFlags(flags: readonly string[], changes: NonNullable<Serve
   const dropsAcme = changes['acme-directory'] === null
   let groups = groupsOf(flags).filter(({ name }) => !(dropsAcme && name.startsWith('acme-')))
   for (const [name, input] of Object.entries(changes)) {
-    const values = input === null ? [] : [input].flat().map((value) => (value === true ? undefined : literal(value)))
+    const values = input === null ? [] : [input].flat().map((value) => (value === true ? undefined : systemdLiteral(value)))
     const present = groups.filter((group) => group.name === name)
     if (present.length === values.length && present.every(({ value }, at) => value === values[at])) continue
     const argsOf = (value?: string) =>
@@ -96,7 +96,7 @@ export function changeFlags(flags: readonly string[], changes: NonNullable<Serve
 }
 
 /** What a new server takes over from a member, whose flags are expanded. A secret moves from the flags to the environment. */
-export function inherited(flags: readonly string[], env: Readonly<Record<string, string>>): Required<ServerSettings> {
+export function inheritedSettings(flags: readonly string[], env: Readonly<Record<string, string>>): Required<ServerSettings> {
   const pairs = sharedFlags.map((name) => [name, flagValues(flags, name)] as const).filter(([, values]) => values.length > 0)
   const hmacKey = flagValue(flags, 'acme-eab-hmac-key')
   const { SKEIN_JOIN: _join, SKEIN_DIR: _dir, PATH: _path, ...shared } = env

@@ -3,7 +3,7 @@ import { commandText } from '../../base/text/command-text.js'
 import { ownMark } from '../../model/legacy-text/markers.js'
 import { peerOomScore } from '../../runtime/drivers/process/oom-score.js'
 
-export const paths = {
+export const serverPaths = {
   /** Holds a folder for each version, the link `current`, and `node_modules/acme-client` for all of them. */
   versions: '/opt/skein',
   command: '/usr/local/bin/skein',
@@ -82,12 +82,12 @@ function joinWords(words: readonly string[]): string {
 }
 
 /** The word that systemd expands to this text. */
-export function literal(text: string): string {
+export function systemdLiteral(text: string): string {
   return text.replace(/[%$]/g, '$&$&')
 }
 
 /** The words that the peer receives. Only the specifiers that make sense in its flags are known. */
-export function expand(words: readonly string[], hostname: string, env: UnitText['env']): string[] {
+export function expandUnitArgs(words: readonly string[], hostname: string, env: UnitText['env']): string[] {
   const known: UnitText['env'] = { '%%': '%', $$: '$', '%H': hostname, '%l': hostname.replace(/\..*/, ''), '%S': '/var/lib' }
   return words.flatMap((word) =>
     /^\$\w+$/.test(word)
@@ -121,15 +121,17 @@ export function changeEnv(text: string, changes: Readonly<Record<string, string 
 /** By path, the `skein` command, and the unit or its drop-in. */
 export function unitFiles(setup: UnitSetup): Record<string, string> {
   const { name, adopted } = setup
-  const unit = adopted ? { [paths.dropIn(name)]: dropInText(setup, adopted) } : { [paths.unit(name)]: unitText(setup) }
-  return { [paths.command]: commandScript(setup.dir), ...unit }
+  const unit = adopted
+    ? { [serverPaths.dropIn(name)]: dropInText(setup, adopted) }
+    : { [serverPaths.unit(name)]: unitText(setup) }
+  return { [serverPaths.command]: commandScript(setup.dir), ...unit }
 }
 
 function commandScript(dir: string): string {
   return `#!/bin/sh
 ${ownMark}
 # The link is resolved once, so a running peer keeps loading its own version.
-version=$(readlink -f ${paths.versions}/current)
+version=$(readlink -f ${serverPaths.versions}/current)
 # A command asks this server's peer, unless another peer or a context is chosen.
 case $1 in up | restore | demo | server | context) ;; *)
   if [ -z "\${SKEIN_DIR+1}\${SKEIN_CONNECT+1}\${SKEIN_CONTEXT+1}" ] && [ ! -e .skein ] &&
@@ -146,21 +148,21 @@ function serviceLines({ folder }: UnitSetup): string {
   const notify = /^0\.[1-5]\./.test(folder) ? '' : 'Type=notify\nNotifyAccess=all\nTimeoutStartSec=300\n'
   return `${notify}# A task that runs out of memory ends alone.
 OOMPolicy=continue
-EnvironmentFile=-${paths.env}
-EnvironmentFile=-${paths.firstStart}
-ExecStartPost=+/bin/rm -f ${paths.firstStart}`
+EnvironmentFile=-${serverPaths.env}
+EnvironmentFile=-${serverPaths.firstStart}
+ExecStartPost=+/bin/rm -f ${serverPaths.firstStart}`
 }
 
 function dropInText(setup: UnitSetup, { program, flags, startFile, env }: UnitText): string {
   // The manual's units find skein's command on the PATH. Their own line stays in force until a setting changes.
   const isRetained =
     program.join(' ') === '/usr/bin/env skein' && env.PATH === undefined && joinWords(flags) === joinWords(setup.flags)
-  const start = `ExecStart=\nExecStart=${paths.command} up ${joinWords(setup.flags)}\n`
-  return `${ownMark}\n[Unit]\n${orderLines}\n\n[Service]\n${serviceLines(setup)}\n${isRetained && startFile !== paths.dropIn(setup.name) ? '' : start}`
+  const start = `ExecStart=\nExecStart=${serverPaths.command} up ${joinWords(setup.flags)}\n`
+  return `${ownMark}\n[Unit]\n${orderLines}\n\n[Service]\n${serviceLines(setup)}\n${isRetained && startFile !== serverPaths.dropIn(setup.name) ? '' : start}`
 }
 
 function unitText(setup: UnitSetup): string {
-  const dir = joinWords([literal(setup.dir)])
+  const dir = joinWords([systemdLiteral(setup.dir)])
   return `${ownMark} Changes of the flags in ExecStart are kept. For other changes, use systemctl edit.
 [Unit]
 Description=skein peer
@@ -179,10 +181,10 @@ StateDirectory=skein
 StateDirectoryMode=0700
 ${serviceLines(setup)}
 # A server that has lost its directory must not found a second cluster.
-ExecStartPre=/bin/sh -c '[ -e "$$0/identity.json" ] || [ -e ${paths.firstStart} ] || [ -n "$$SKEIN_JOIN" ] || { echo "$$0 holds no peer; run skein server add again, or skein restore"; exit 1; }' ${dir}
-ExecStart=${paths.command} up ${joinWords(setup.flags)}
+ExecStartPre=/bin/sh -c '[ -e "$$0/identity.json" ] || [ -e ${serverPaths.firstStart} ] || [ -n "$$SKEIN_JOIN" ] || { echo "$$0 holds no peer; run skein server add again, or skein restore"; exit 1; }' ${dir}
+ExecStart=${serverPaths.command} up ${joinWords(setup.flags)}
 # Removes self-fencing containers after a crash that has also ended the peer's helper.
-ExecStopPost=-${paths.command} fence --dir ${dir}
+ExecStopPost=-${serverPaths.command} fence --dir ${dir}
 Restart=on-failure
 RestartSec=2
 # Wrong flags, and failures that no restart mends.

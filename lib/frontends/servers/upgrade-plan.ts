@@ -96,7 +96,7 @@ export function restartedTasks(
 }
 
 /** The services that serve with fewer tasks than before a step. The next step could take their last ones. */
-export function weakened(before: readonly Service[], now: readonly Service[]): string[] {
+export function degradedServices(before: readonly Service[], now: readonly Service[]): string[] {
   const serving = ({ running, ready = running }: Service) => ready
   return now.flatMap((service) => {
     const earlier = before.find(({ id, job }) => id === service.id && job === undefined)

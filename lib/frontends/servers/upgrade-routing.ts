@@ -5,18 +5,18 @@ import type { KnownNode } from './draft.js'
 import { addRules } from './firewall.js'
 import { wireGuardRules } from './firewall-plan.js'
 import { type ServerPlan, throwIfAny } from './fleet.js'
-import type { Server } from './inspect.js'
+import type { InspectedServer } from './inspect.js'
 import { installPackages } from './install.js'
 import { enableWireGuard } from './routing.js'
 import { planRouting, type RoutingNeed, type RoutingWork, routingSteps } from './routing-plan.js'
 
-interface RoutingJob extends Server {
+interface RoutingJob extends InspectedServer {
   readonly work: RoutingWork
   readonly rules: readonly string[]
 }
 
 export function routingJobs(
-  all: readonly Server[],
+  all: readonly InspectedServer[],
   nodes: readonly KnownNode[],
   { need, firewall }: { readonly need: RoutingNeed | undefined; readonly firewall: boolean },
 ): readonly RoutingJob[] {

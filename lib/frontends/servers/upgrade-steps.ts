@@ -1,11 +1,11 @@
 /** The steps of `server upgrade` on one server. The link `previous` marks a switch that is neither confirmed nor undone. */
 import { messageOf } from '../../base/errors.js'
-import type { Server } from './inspect.js'
-import { restart, setupOf, switchTo, writeFiles } from './install.js'
-import { paths, unitFiles } from './unit.js'
+import type { InspectedServer } from './inspect.js'
+import { restartPeerUnit, setupOf, switchTo, writeFiles } from './install.js'
+import { serverPaths, unitFiles } from './unit.js'
 
 /** What runs on a server now. */
-export interface Running {
+export interface RunningInstall {
   /** Undefined unless the unit is active. */
   readonly pid: number | undefined
   /** The peer's version folder. Undefined for a peer that still runs from npm's installation. */
@@ -17,14 +17,14 @@ export interface Running {
   readonly killMode: string
 }
 
-const previousLink = `${paths.versions}/previous`
+const previousLink = `${serverPaths.versions}/previous`
 
 /** Waits for a restart that an interrupted run has left to systemd. */
-export async function runningOn({ shell, info }: Server): Promise<Running> {
+export async function runningOn({ shell, info }: InspectedServer): Promise<RunningInstall> {
   const script = `set +e; show() { systemctl show -p "$2" --value "$1"; }
     for try in $(seq 400); do [ -n "$(show "$1" Job)" ] || break; sleep 1; done
     pid=$(show "$1" MainPID); systemctl -q is-active "$1" || pid=0; echo $pid
-    echo "$(readlink /proc/$pid/exe | sed -n 's|^${paths.versions}/\\([^/]*\\)/bin/node$|\\1|p')"
+    echo "$(readlink /proc/$pid/exe | sed -n 's|^${serverPaths.versions}/\\([^/]*\\)/bin/node$|\\1|p')"
     echo "$(readlink ${previousLink})"; echo "$(sed -n 's/.*"format": *"*\\([0-9]*\\).*/\\1/p' "$2/identity.json")"; show "$1" KillMode`
   const response = await shell.run(script, { args: [setupOf(info, '').name, info.dir] })
   const [pid, folder, previous, format, killMode = ''] = response.split('\n')
@@ -37,20 +37,22 @@ export async function runningOn({ shell, info }: Server): Promise<Running> {
   }
 }
 
-export async function beginSwitch(server: Server, from: string, to: string): Promise<void> {
-  await server.shell.run(`[ -L ${previousLink} ] || ln -s "$1" ${previousLink}; sync -f ${paths.versions}`, { args: [from] })
+export async function beginSwitch(server: InspectedServer, from: string, to: string): Promise<void> {
+  await server.shell.run(`[ -L ${previousLink} ] || ln -s "$1" ${previousLink}; sync -f ${serverPaths.versions}`, {
+    args: [from],
+  })
   // If only the unit changes, nothing else tells a later run that the restart is still due.
-  if (from === to) await writeFiles(server.shell, { [paths.dueRestart]: '' })
+  if (from === to) await writeFiles(server.shell, { [serverPaths.dueRestart]: '' })
   await switchTo(server, to)
-  await restart(server)
+  await restartPeerUnit(server)
 }
 
-export async function endSwitch({ shell }: Server): Promise<void> {
-  await shell.run(`rm -f ${previousLink}; sync -f ${paths.versions}`)
+export async function endSwitch({ shell }: InspectedServer): Promise<void> {
+  await shell.run(`rm -f ${previousLink}; sync -f ${serverPaths.versions}`)
 }
 
 /** Starts the earlier version again, and returns a sentence on the outcome. Never rejects. */
-export async function switchBack(server: Server, awaitReturn: () => Promise<unknown>): Promise<string> {
+export async function switchBack(server: InspectedServer, awaitReturn: () => Promise<unknown>): Promise<string> {
   const { target, dir } = server.info
   try {
     const { previous, format } = await runningOn(server)
@@ -61,7 +63,7 @@ export async function switchBack(server: Server, awaitReturn: () => Promise<unkn
     // The unit comes first. Under a newer unit, a release before 0.6.0 would never count as started.
     await writeFiles(server.shell, filesBefore(server, previous))
     await switchTo(server, previous, {})
-    await restart(server)
+    await restartPeerUnit(server)
     await endSwitch(server)
     await awaitReturn()
     return `${target} was switched back, and runs ${previous} again`
@@ -72,24 +74,24 @@ export async function switchBack(server: Server, awaitReturn: () => Promise<unkn
 }
 
 /** The unit itself may be what has failed, so the files that this run has found return as they were. */
-function filesBefore({ info }: Server, previous: string): Record<string, string> {
+function filesBefore({ info }: InspectedServer, previous: string): Record<string, string> {
   const found = info.current === previous ? info.files : {}
   return Object.fromEntries(Object.entries(unitFiles(setupOf(info, previous))).map(([path, text]) => [path, found[path] || text]))
 }
 
 /** The version of the Node in an uploaded folder. */
-export async function nodeVersionIn({ shell }: Server, folder: string): Promise<string> {
-  return (await shell.run('"$1/bin/node" -p process.versions.node', { args: [`${paths.versions}/${folder}`] })).trim()
+export async function nodeVersionIn({ shell }: InspectedServer, folder: string): Promise<string> {
+  return (await shell.run('"$1/bin/node" -p process.versions.node', { args: [`${serverPaths.versions}/${folder}`] })).trim()
 }
 
 /** Deletes the other versions, except those that a process runs, names or has mounted. Returns those. */
-export async function removeOldVersions({ shell }: Server): Promise<string[]> {
-  const script = `exec 9>/run/skein.lock; flock 9; cd ${paths.versions}; rm -rf .old; [ ! -L previous ] || exit 0
+export async function removeOldVersions({ shell }: InspectedServer): Promise<string[]> {
+  const script = `exec 9>/run/skein.lock; flock 9; cd ${serverPaths.versions}; rm -rf .old; [ ! -L previous ] || exit 0
     used=$(set +e; { readlink /proc/[0-9]*/exe /proc/[0-9]*/cwd; cat /proc/[0-9]*/cmdline /proc/[0-9]*/mountinfo; } 2>/dev/null |
-      grep -ao '${paths.versions}/[0-9][0-9A-Za-z.+-]*' | sort -u)
+      grep -ao '${serverPaths.versions}/[0-9][0-9A-Za-z.+-]*' | sort -u)
     for folder in [0-9]*; do
       if [ "$folder" = "$(readlink current)" ]; then :
-      elif echo "$used" | grep -qxF "${paths.versions}/$folder"; then echo "$folder"
+      elif echo "$used" | grep -qxF "${serverPaths.versions}/$folder"; then echo "$folder"
       else mv -T "$folder" .old; sync -f .; rm -rf .old; fi
     done`
   return (await shell.run(script)).split('\n').filter(Boolean)

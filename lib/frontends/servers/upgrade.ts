@@ -6,7 +6,7 @@ import { messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { writeFileAtomic } from '../../base/storage/atomic-file.js'
 import { systemClock } from '../../base/system.js'
-import { notify } from '../../base/user-code.js'
+import { notifyListener } from '../../base/user-code.js'
 import { releaseLevel, releaseVersion } from '../../base/version.js'
 import { writeBackup } from '../../features/backup/backup-file.js'
 import { runWithOptions } from '../../model/call-warnings.js'
@@ -16,12 +16,20 @@ import { parseAddress } from '../../overlay/transport/index.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import type { Node } from '../../protocol/contract/nodes.js'
-import { prepare } from './carry-out.js'
+import { prepareInstall } from './carry-out.js'
 import { isConfirmed } from './confirm.js'
-import { undialled } from './firewall.js'
-import { type ChangeOptions, claim, connectTo, openServers, type ServerChange, type ServerContext, throwIfAny } from './fleet.js'
-import type { Server } from './inspect.js'
-import { outdatedFiles, upload, uploadAcme } from './install.js'
+import { unreachableAddresses } from './firewall.js'
+import {
+  type ChangeOptions,
+  claimServers,
+  connectTo,
+  openServers,
+  type ServerChange,
+  type ServerContext,
+  throwIfAny,
+} from './fleet.js'
+import type { InspectedServer } from './inspect.js'
+import { outdatedFiles, uploadAcme, uploadRelease } from './install.js'
 import {
   describeNodeSource,
   folderOf,
@@ -35,9 +43,17 @@ import { withTargets } from './records.js'
 import { hasRoutedNetwork } from './routing.js'
 import { routingBlockers, routingNeed } from './routing-plan.js'
 import { serverError } from './ssh.js'
-import { holderOf, isVoter, ownHold, restartBlockers, restartedTasks, upgradeRank, weakened } from './upgrade-plan.js'
+import { degradedServices, holderOf, isVoter, ownHold, restartBlockers, restartedTasks, upgradeRank } from './upgrade-plan.js'
 import { routingJobs, runRoutingJobs, withRoutingSteps } from './upgrade-routing.js'
-import { beginSwitch, endSwitch, nodeVersionIn, type Running, removeOldVersions, runningOn, switchBack } from './upgrade-steps.js'
+import {
+  beginSwitch,
+  endSwitch,
+  nodeVersionIn,
+  type RunningInstall,
+  removeOldVersions,
+  runningOn,
+  switchBack,
+} from './upgrade-steps.js'
 
 /** The options of `upgradeServers`. */
 export interface UpgradeOptions extends ChangeOptions, NodeOptions {
@@ -53,9 +69,9 @@ export interface UpgradeOptions extends ChangeOptions, NodeOptions {
   readonly firewall?: boolean | undefined
 }
 
-interface Job extends Server {
+interface Job extends InspectedServer {
   readonly node: Node
-  readonly running: Running
+  readonly running: RunningInstall
   /** The folder that the server is to run, and where its Node comes from. */
   readonly folder: string
   readonly source: NodeSource
@@ -84,26 +100,26 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
   if (!o.context?.targets.length)
     throw invalidOption('context', 'context: it names no servers; adopt them with skein server add user@host', undefined)
   if (!o.backup) throw invalidOption('backup', 'backup: expected the path of a file', o.backup)
-  const { build, situation } = await prepare(o, {})
+  const { build, planInput } = await prepareInstall(o, {})
   const skein = build.skein.name
   await using opened = await openServers(o.context.targets, o)
   throwIfAny([...opened.failures.values()])
   const distinct = [...new Map(opened.servers.map((server) => [server.info.machine, server])).values()]
-  await claim(distinct)
+  await claimServers(distinct)
   const servers = await Promise.all(distinct.map(async (server) => ({ ...server, running: await runningOn(server) })))
   // The cluster may have no quorum until an interrupted switch is undone.
   const begun = servers.filter(({ running }) => running.previous !== undefined)
   const broken = begun.find(({ running }) => running.pid === undefined)
   if (broken !== undefined) return await undoSwitch(broken, o)
   await using client = await connectTo(o.context, o).catch((error) => (begun.length > 0 ? undefined : Promise.reject(error)))
-  if (client === undefined) return await undoSwitch(begun[0] as Server, o)
+  if (client === undefined) return await undoSwitch(begun[0] as InspectedServer, o)
 
   const [{ cluster, level = 1 }, { items: nodes }] = await Promise.all([client.clusterStatus(), client.nodes.list()])
   const jobs = servers.map((server) => ({
     ...server,
     node: nodes.find(({ id }) => id === server.info.identity?.node) as Node,
-    folder: folderOf(skein, server.info, situation),
-    source: nodeSource(server.info, situation),
+    folder: folderOf(skein, server.info, planInput),
+    source: nodeSource(server.info, planInput),
   }))
   throwIfAny(jobs.flatMap((job) => blockerOf(job, level) ?? []))
   const need = routingNeed({ isRequested: o.routed, isInUse: await hasRoutedNetwork(client) })
@@ -119,7 +135,7 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
     .map(({ name }) => `node ${name} is not in the context, so it keeps its release; skein server add user@host includes it`)
   const described = await describe(client, due, nodes, o)
   const summary = `upgrade the cluster ${cluster} to skein ${skein}`
-  const oldNodes = new Set(jobs.flatMap(({ source }) => nodeWarnings(source.version, situation.wallMs)))
+  const oldNodes = new Set(jobs.flatMap(({ source }) => nodeWarnings(source.version, planInput.wallMs)))
   const plan = {
     summary,
     servers: withRoutingSteps(described.servers, routing),
@@ -132,22 +148,22 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
   if (due.length > 0) {
     await backUp(client, o)
     const uploads = due.map(async (job) => {
-      await upload(job, build, job)
+      await uploadRelease(job, build, job)
       if (build.acme !== undefined && job.info.acme !== undefined && job.info.acme !== build.acme.name)
         await uploadAcme(job, build.acme)
     })
     throwIfAny((await Promise.allSettled(uploads)).flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason : [])))
-    notify('onProgress', o.onProgress, `every server has skein ${skein}`)
+    notifyListener('onProgress', o.onProgress, `every server has skein ${skein}`)
     for (const node of nodes.filter((each) => each.role === 'manager' && holderOf(each) === undefined))
       await client.nodes.label(node.id, { [holdLabel]: ownHold(level) })
-    notify('onProgress', o.onProgress, `feature level ${level} is held`)
+    notifyListener('onProgress', o.onProgress, `feature level ${level} is held`)
     await switchAll(client, due, jobs, o)
   }
   // The plan could not know the version in the user's own archive.
   const unpacked = await Promise.all(
     jobs.flatMap((job) => (job.source.version === undefined ? nodeVersionIn(job, job.folder) : [])),
   )
-  const oldArchives = new Set(unpacked.flatMap((version) => nodeWarnings(version, situation.wallMs)))
+  const oldArchives = new Set(unpacked.flatMap((version) => nodeWarnings(version, planInput.wallMs)))
   return { plan, isApplied: true, warnings: [...skipped, ...unprepared, ...oldArchives, ...(await finish(client, jobs, o))] }
 }
 
@@ -170,7 +186,7 @@ function blockerOf({ info, node, folder }: Job, level: number): Error | undefine
   return undefined
 }
 
-async function undoSwitch(server: Server, o: UpgradeOptions): Promise<ServerChange> {
+async function undoSwitch(server: InspectedServer, o: UpgradeOptions): Promise<ServerChange> {
   const { target } = server.info
   const steps = ['switch back, because its peer has not returned from an interrupted upgrade']
   const plan = { summary: 'undo an interrupted switch', servers: [{ target, steps }], notes: [] }
@@ -221,7 +237,7 @@ async function backUp(client: Client, { backup, passphrase: input, signal, onPro
   // An upgrade changes only the cluster's state, so the file need not hold volumes or images.
   await writeBackup(backup, client.backup({ passphrase, signal, onWarning: () => undefined }))
   if (input === undefined) await writeFileAtomic(`${backup}.passphrase`, `${passphrase}\n`)
-  notify('onProgress', onProgress, `the backup is in ${backup}`)
+  notifyListener('onProgress', onProgress, `the backup is in ${backup}`)
 }
 
 async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job[], o: UpgradeOptions) {
@@ -233,7 +249,7 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
     if (needsRestart(job) && running.pid !== undefined)
       await waitFor(job, 'gate', 'it cannot be stopped safely', upgradeGateMs, o, () => checkUpgradeGate(client, job, jobs))
     const before = await services()
-    notify('onProgress', o.onProgress, `${info.target}: switching`)
+    notifyListener('onProgress', o.onProgress, `${info.target}: switching`)
     try {
       if (needsRestart(job)) await beginSwitch(job, running.folder ?? info.current ?? '', folder)
       await awaitReturn(client, job, o)
@@ -244,8 +260,10 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
       throw serverError(info.target, 'switched-back', message)
     }
     await endSwitch(job)
-    notify('onProgress', o.onProgress, `${info.target}: runs skein ${folder}`)
-    await waitFor(job, 'tasks', 'its tasks have not returned', upgradeGateMs, o, async () => weakened(before, await services()))
+    notifyListener('onProgress', o.onProgress, `${info.target}: runs skein ${folder}`)
+    await waitFor(job, 'tasks', 'its tasks have not returned', upgradeGateMs, o, async () =>
+      degradedServices(before, await services()),
+    )
     left = rest
   }
 }
@@ -257,7 +275,7 @@ async function checkUpgradeGate(client: Client, { node }: Job, jobs: readonly Jo
   const staying = isVoter(next) ? nodes.filter((each) => each !== next && isVoter(each) && each.state === 'ready') : []
   const dialFrom = async ({ shell, node: { id: from } }: Job) => {
     const others = staying.filter(({ id }) => id !== from)
-    const failed = await undialled(
+    const failed = await unreachableAddresses(
       shell,
       others.map(({ address }) => parseAddress(address)),
       { mustAccept: true },
@@ -299,7 +317,7 @@ async function waitFor(
     if (explanation === '') return
     if (systemClock.now() > sinceMs + limitMs)
       throw serverError(target, reason, `${message}: ${explanation}. Fix that, and run skein server upgrade again`)
-    if (explanation !== lastReported) notify('onProgress', o.onProgress, `${target}: waiting: ${explanation}`)
+    if (explanation !== lastReported) notifyListener('onProgress', o.onProgress, `${target}: waiting: ${explanation}`)
     lastReported = explanation
   }
 }
@@ -311,7 +329,7 @@ async function finish(client: Client, jobs: readonly Job[], o: UpgradeOptions): 
   for (const { id } of own) await client.nodes.label(id, { [holdLabel]: null })
   if (items.some((node) => holderOf(node) === 'user'))
     return ['your own hold on the feature level remains, and so do the earlier versions; skein level release removes it']
-  if (own.length > 0) notify('onProgress', o.onProgress, 'the feature level is released')
+  if (own.length > 0) notifyListener('onProgress', o.onProgress, 'the feature level is released')
   const leftovers = jobs.map(async (job) =>
     (await removeOldVersions(job)).map(
       (old) => `${job.info.target}: ${old} is still in use; the next skein server upgrade removes it`,

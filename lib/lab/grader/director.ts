@@ -1,4 +1,4 @@
-import { below, type Random, shuffle } from '../../base/random.js'
+import { type Random, randomBelow, shuffle } from '../../base/random.js'
 import { type Action, type CrashPoint, idSpacing, type Message, type Step, type Trial } from './actions.js'
 import { loyalTimeouts, replyWaitMs } from './reactions.js'
 import type { GraderSimulation } from './simulation.js'
@@ -56,7 +56,7 @@ export class Director {
 
   /** A whole number from `min` to `max`; `min` in round 0. */
   some(min: number, max: number): number {
-    return this.round === 0 ? min : min + below(this.random, max - min + 1)
+    return this.round === 0 ? min : min + randomBelow(this.random, max - min + 1)
   }
 
   /** Other servers that make a majority with `id`. */

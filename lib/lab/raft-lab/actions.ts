@@ -1,5 +1,5 @@
 /** What each verb of a script does to the cluster. An action that is impossible leaves an annotation with the reason. */
-import { below } from '../../base/random.js'
+import { randomBelow } from '../../base/random.js'
 import type { LabCluster } from './cluster.js'
 import { type Marks, namesOf } from './explain.js'
 import { type Action, type ScriptVerb, serversMax, serversMin } from './link.js'
@@ -92,7 +92,7 @@ const handlers: Record<ScriptVerb, Handler> = {
     for (const { node } of cluster.servers.values()) {
       if (node.raft.state === 'StateLeader') continue
       node.raft.electionElapsed = 0
-      node.setRandomizedElectionTimeout(electionTick + below(node.raft.options.random, electionTick))
+      node.setRandomizedElectionTimeout(electionTick + randomBelow(node.raft.options.random, electionTick))
     }
     cluster.annotate('Election timers run again.')
   },

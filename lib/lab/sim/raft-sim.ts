@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.js'
 import { messageOf } from '../../base/errors.js'
 import { pick, type Random } from '../../base/random.js'
-import { notify, rejectAsync } from '../../base/user-code.js'
+import { notifyListener, rejectAsync } from '../../base/user-code.js'
 import type { Message } from '../../raft/core/messages.js'
 import type { ConfState, RaftId } from '../../raft/core/state.js'
 import { BOOT_INDEX, type CheckName, Checks, type RunCounts, SimViolation } from './checks.js'
@@ -96,7 +96,7 @@ export class RaftSim implements SimContext, SimGroup {
     const plan = planFor(seed, eventsMax, new Set(without))
     this.plan = adjust === undefined ? plan : adjust(plan)
     this.hooks = hooks
-    this.trace = trace && ((line) => notify('trace', trace, line))
+    this.trace = trace && ((line) => notifyListener('trace', trace, line))
     this.network = new SimNetwork(this.plan.network, chanceFor(seed, 1))
     this.#random = chanceFor(seed, 2)
     this.#evidence = chanceFor(seed, 9)

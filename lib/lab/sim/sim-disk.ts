@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.js'
 import type { Random } from '../../base/random.js'
-import { below } from '../../base/random.js'
+import { randomBelow } from '../../base/random.js'
 import { MemoryStorage, type MemoryStorageStart } from '../../raft/core/memory-storage.js'
 import type { Message } from '../../raft/core/messages.js'
 import type { Entry, HardState, Snapshot } from '../../raft/core/state.js'
@@ -102,11 +102,11 @@ export class SimDisk {
     const first = this.#storage.firstIndex()
     const size = this.#storage.lastIndex() - first + 1
     if (latentRate > 0 && size > 0 && this.#faults() < latentRate) {
-      return { type: 'latent', index: first + below(this.#faults, size) }
+      return { type: 'latent', index: first + randomBelow(this.#faults, size) }
     }
     if (misdirectRate > 0 && size > 1 && this.#faults() < misdirectRate) {
-      const place = first + below(this.#faults, size - 1)
-      return { type: 'misdirected', place, index: place + 1 + below(this.#faults, first + size - 1 - place) }
+      const place = first + randomBelow(this.#faults, size - 1)
+      return { type: 'misdirected', place, index: place + 1 + randomBelow(this.#faults, first + size - 1 - place) }
     }
     return undefined
   }
@@ -144,7 +144,7 @@ export class SimDisk {
     if (this.#random() >= this.#plan.tornRate) return
     let atoms = 0
     for (const record of records) atoms += record.entries.length + 2
-    let retained = below(this.#random, atoms + 1)
+    let retained = randomBelow(this.#random, atoms + 1)
     for (const record of records) {
       if (retained === 0) return
       const { commit } = this.hardState

@@ -1,5 +1,5 @@
 import type { Random } from '../../base/random.js'
-import { below, shuffle } from '../../base/random.js'
+import { randomBelow, shuffle } from '../../base/random.js'
 import type { Message } from '../../raft/core/messages.js'
 import type { RaftId } from '../../raft/core/state.js'
 import type { NetworkPlan } from './sim-plan.js'
@@ -117,7 +117,7 @@ export class SimNetwork {
 
   #sides(nodes: readonly RaftId[]): { near: RaftId[]; far: RaftId[] } {
     const order = shuffle(this.#random, nodes)
-    const size = 1 + below(this.#random, Math.max(1, order.length - 1))
+    const size = 1 + randomBelow(this.#random, Math.max(1, order.length - 1))
     return { near: order.slice(0, size), far: order.slice(size) }
   }
 

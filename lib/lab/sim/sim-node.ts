@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.js'
-import { below, type Random } from '../../base/random.js'
+import { type Random, randomBelow } from '../../base/random.js'
 import { decodeConfChange } from '../../raft/core/conf-change.js'
 import { isRaftError } from '../../raft/core/errors.js'
 import { checkInvariants } from '../../raft/core/invariants.js'
@@ -363,13 +363,13 @@ export class SimNode {
 
   /** Simulates power loss at a random point in `#carryOut`. */
   #crashInside(ready: Ready): void {
-    const crashPoint = below(this.#random, 4)
+    const crashPoint = randomBelow(this.#random, 4)
     this.#sim.trace?.(`      ${this.id} dies inside a Ready, place ${crashPoint}`)
     if (crashPoint === 1) this.disk.tear([recordOf(ready)])
     if (crashPoint >= 2) {
       this.disk.writeNow(recordOf(ready))
       this.#sim.checks.synced(this.view)
-      const sent = crashPoint === 2 ? below(this.#random, ready.messages.length + 1) : ready.messages.length
+      const sent = crashPoint === 2 ? randomBelow(this.#random, ready.messages.length + 1) : ready.messages.length
       for (const message of ready.messages.slice(0, sent)) this.#send(message)
     }
     this.crash()

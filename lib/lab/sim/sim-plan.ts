@@ -1,5 +1,5 @@
 import type { Random } from '../../base/random.js'
-import { below, pick, seededRandom } from '../../base/random.js'
+import { pick, randomBelow, seededRandom } from '../../base/random.js'
 
 /** What may go wrong or be asked for in a run; shrinking leaves them out one by one. */
 export const ingredients = [
@@ -179,7 +179,7 @@ export function planFor(seed: number, eventsMax: number, without: ReadonlySet<In
     eventsMax,
     nodes: one([3, 3, 3, 3, 5, 5, 5, 1, 2, 4]),
     core: {
-      electionTick: 3 + below(random, 6),
+      electionTick: 3 + randomBelow(random, 6),
       heartbeatTick: 1,
       preVote: random() < 0.3 || guarded,
       checkQuorum: random() < 0.3 || guarded,
@@ -190,7 +190,7 @@ export function planFor(seed: number, eventsMax: number, without: ReadonlySet<In
       maxSizePerMsg: limited(one([1, 40, 120]), 65_536),
       maxCommittedSizePerReady: limited(one([1, 60, 300]), 1_048_576),
       maxUncommittedEntriesSize: limited(one([60, 400, 4_000]), 8_388_608),
-      maxInflightMsgs: limited(1 + below(random, 4), 256),
+      maxInflightMsgs: limited(1 + randomBelow(random, 4), 256),
       maxInflightBytes: limited(one([120, 1_000, 4_194_304]), 4_194_304),
     },
     network: {
@@ -252,7 +252,7 @@ function worsened(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
     random() < chance && !without.has(ingredient) ? value : otherwise
   const { core, network, disk, trouble } = plan
   const clog = some('clog', 0.3, 1 + random())
-  const pathCapacity = clog > 0 ? 2 + below(random, 19) : Number.POSITIVE_INFINITY
+  const pathCapacity = clog > 0 ? 2 + randomBelow(random, 19) : Number.POSITIVE_INFINITY
   // Without these options, nodes outside the core could disrupt every leader, or lead without being members.
   const isGuarded = core.preVote && core.checkQuorum && core.stepDownOnRemoval
   return {
@@ -289,7 +289,7 @@ function trusting(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
   const random = chanceFor(plan.seed, 6)
   const isWanted = random() < 0.35
   const suspendRate = random() < 0.5 && !without.has('suspend') ? random() : 0
-  const electionTick = plan.core.electionTick + 2 + below(random, 5)
+  const electionTick = plan.core.electionTick + 2 + randomBelow(random, 5)
   if (!isWanted || without.has('lease-read') || !plan.core.checkQuorum) return plan
   return {
     ...plan,

@@ -1,4 +1,4 @@
-import { below, pick, type Random } from '../../base/random.js'
+import { pick, type Random, randomBelow } from '../../base/random.js'
 import type { ConfChange, ConfChangeSingle, ConfState, RaftId } from '../../raft/core/state.js'
 import type { Checks } from './checks.js'
 import { isJoint, membersOf } from './configurations.js'
@@ -93,7 +93,7 @@ export class Workload {
 
   /** Proposes an entry that no other proposal equals. */
   propose(node: SimNode): void {
-    const data = numberToBytes(++this.#lastProposal, 4 + below(this.#random, 20))
+    const data = numberToBytes(++this.#lastProposal, 4 + randomBelow(this.#random, 20))
     node.drive((core) => core.propose(data))
   }
 
@@ -208,7 +208,7 @@ export class Workload {
 
   #nextChange(config: ConfState): ConfChange | undefined {
     if (isJoint(config) && this.#random() < 0.9) return config.autoLeave ? undefined : { transition: 'auto', changes: [] }
-    const count = this.#random() < 0.7 ? 1 : 2 + below(this.#random, 2)
+    const count = this.#random() < 0.7 ? 1 : 2 + randomBelow(this.#random, 2)
     const changes: ConfChangeSingle[] = []
     for (let at = 0; at < count; at++) {
       const single = this.#nextSingle(config)

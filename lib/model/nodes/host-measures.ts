@@ -1,6 +1,6 @@
 /** The metrics that a node reports about its host, and from which value on each is a problem. `doctor` and the list of problems share them. */
 
-import { memory } from '../../base/text/size-text.js'
+import { formatMemory } from '../../base/text/size-text.js'
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
 const mebibyte = 1024 ** 2
@@ -83,7 +83,7 @@ export const hostMeasures = {
     limits: limits.diskFreeBytes,
     badness: 'low',
     value: ({ diskFreeBytes }) => diskFreeBytes,
-    describe: (free) => `has ${memory(free)} free`,
+    describe: (free) => `has ${formatMemory(free)} free`,
     remedy: 'free disk space there, or enlarge the disk; logs and upgrades need 2 GiB',
   },
 } as const satisfies Record<string, HostMeasure>

@@ -5,7 +5,7 @@
  * The upper half of the subnet holds each node's virtual addresses, and the lower half is divided into blocks. Block 0 is never
  * routed: on each node it holds the gateway, and the containers that skein did not start.
  */
-import { hashText, mix } from '../../base/hash.js'
+import { hashText, mixBits } from '../../base/hash.js'
 import type { Subnet } from '../traffic/subnet.js'
 
 /** A part of a subnet whose addresses only one node may use. */
@@ -134,7 +134,7 @@ function unusedBlock({ subnet, blocks, isFrozen }: AddressSpace, node: string): 
   const count = blockCountOf(subnet)
   if (isFrozen || blocks.length >= count) return undefined
   const taken = new Set(blocks.map(({ index }) => index))
-  let index = (mix(hashText(node)) % count) + 1
+  let index = (mixBits(hashText(node)) % count) + 1
   while (taken.has(index)) index = (index % count) + 1
   return index
 }

@@ -2,7 +2,7 @@
  * A routed network has one subnet on all nodes. Each node owns blocks of that subnet, and reaches the other nodes' blocks through
  * WireGuard. So a container's address works on every host. Pure.
  */
-import { hashText, mix } from '../../base/hash.js'
+import { hashText, mixBits } from '../../base/hash.js'
 import { type EngineNetwork, separatesContainers } from '../traffic/network.js'
 import { parseSubnet, type Subnet } from '../traffic/subnet.js'
 import { invalid } from '../validate.js'
@@ -59,7 +59,7 @@ export function tunnelDeviceOf(node: string): string {
 }
 
 function hexOf(id: string): string {
-  return mix(hashText(id)).toString(16).padStart(8, '0')
+  return mixBits(hashText(id)).toString(16).padStart(8, '0')
 }
 
 /** Rejects the engine settings that cannot work across nodes. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */

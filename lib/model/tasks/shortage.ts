@@ -1,5 +1,5 @@
 /** What further nodes would have to offer so that all tasks of a service can run. It needs level 5. */
-import { memory } from '../../base/text/size-text.js'
+import { formatMemory } from '../../base/text/size-text.js'
 import { tasksText } from './rebalance.js'
 
 /** The capacity that pending tasks need. The amounts are totals; divide by `tasks` for what must fit on one node. */
@@ -20,11 +20,11 @@ export interface Shortage {
   readonly constraints: readonly string[]
 }
 
-/** `3 tasks waiting for at least 1 more node: 1.5 CPUs, 768 MiB of memory, 3 gpu` */
+/** `3 tasks waiting for at least 1 more node: 1.5 CPUs, 768 MiB of formatMemory, 3 gpu` */
 export function shortageText({ tasks, nodes, cpus, memoryBytes, generic, constraints }: Shortage): string {
   const needs = [
     ...(cpus > 0 ? [cpus === 1 ? '1 CPU' : `${cpus} CPUs`] : []),
-    ...(memoryBytes > 0 ? [`${memory(memoryBytes)} of memory`] : []),
+    ...(memoryBytes > 0 ? [`${formatMemory(memoryBytes)} of memory`] : []),
     ...Object.entries(generic).map(([kind, count]) => `${count} ${kind}`),
     ...constraints,
   ]

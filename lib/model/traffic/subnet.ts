@@ -1,7 +1,7 @@
 /** IPv4 subnets as ranges of numbers. Pure. */
 import { isIPv4 } from 'node:net'
 import { assert } from '../../base/assert.js'
-import { hashText, mix } from '../../base/hash.js'
+import { hashText, mixBits } from '../../base/hash.js'
 
 /** A range of IPv4 addresses. */
 export interface Subnet {
@@ -41,7 +41,7 @@ export function overlaps(a: Subnet, b: Subnet): boolean {
 
 /** The first free subnet from a position that depends on `name`, so that a network usually gets the same subnet again. */
 export function freeSubnet(pools: readonly Subnet[], taken: readonly Subnet[], name: string, size: number): Subnet | undefined {
-  const start = mix(hashText(name))
+  const start = mixBits(hashText(name))
   for (const pool of pools) {
     const count = pool.size / size
     for (let step = 0; step < count; step++) {

@@ -1,5 +1,5 @@
 /** Hashes of digests. Equal hashes mean equal versions of all owners covered, except with probability 2^-64. Pure. */
-import { hashText, mix } from '../../base/hash.js'
+import { hashText, mixBits } from '../../base/hash.js'
 
 export const bucketCount = 256
 export const hashBytes = 8
@@ -23,7 +23,7 @@ export interface Hashed {
 }
 
 export function bucketOf(owner: string): number {
-  return mix(hashText(owner)) % bucketCount
+  return mixBits(hashText(owner)) % bucketCount
 }
 
 /** Hashes an owner's id and version summary. */
@@ -67,6 +67,6 @@ function sums(owners: Iterable<Hashed>, count: number, positionOf: (owner: strin
 function halfOf(owner: string, seed: number, { epoch, gc, max }: OwnerProgress): number {
   const high = (value: number): number => Math.floor(value / 2 ** 32)
   let hash = hashText(owner, seed)
-  for (const part of [epoch, high(epoch), gc, high(gc), max, high(max)]) hash = mix(hash ^ mix((part >>> 0) + 0x9e3779b9))
+  for (const part of [epoch, high(epoch), gc, high(gc), max, high(max)]) hash = mixBits(hash ^ mixBits((part >>> 0) + 0x9e3779b9))
   return hash
 }

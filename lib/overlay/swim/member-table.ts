@@ -1,6 +1,6 @@
 import { hashText } from '../../base/hash.js'
 import type { NodeId } from '../../base/ids.js'
-import { below, type Random } from '../../base/random.js'
+import { type Random, randomBelow } from '../../base/random.js'
 import { hashRecord, isDead, isHere, type MemberRecord } from './member.js'
 
 /** Parts of the digest: a difference in one record shows in one of them. */
@@ -183,10 +183,10 @@ export class MemberTable {
     const { positionCount } = this
     if (positionCount === 0) return undefined
     for (let tries = 0; tries < 16; tries++) {
-      const record = this.at(below(random, positionCount))
+      const record = this.at(randomBelow(random, positionCount))
       if (record !== undefined && passes(record)) return record
     }
-    const start = below(random, positionCount)
+    const start = randomBelow(random, positionCount)
     for (let step = 0; step < positionCount; step++) {
       const record = this.at((start + step) % positionCount)
       if (record !== undefined && passes(record)) return record

@@ -1,4 +1,4 @@
-import { mix } from '../../base/hash.js'
+import { mixBits } from '../../base/hash.js'
 import type { NodeId } from '../../base/ids.js'
 import type { Lanes } from './options.js'
 
@@ -157,5 +157,5 @@ function compareAccusations(one: Accusation, other: Accusation): number {
  */
 export function hashRecord({ epoch, incarnation, state, profile }: MemberRecord, idHash: number): number {
   if (!isHere({ state })) return 0
-  return mix(mix(mix(idHash ^ epoch) ^ incarnation) ^ (4 * (profile === undefined ? 0 : profile.version + 1)))
+  return mixBits(mixBits(mixBits(idHash ^ epoch) ^ incarnation) ^ (4 * (profile === undefined ? 0 : profile.version + 1)))
 }

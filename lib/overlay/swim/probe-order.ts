@@ -1,4 +1,4 @@
-import { below, type Random } from '../../base/random.js'
+import { type Random, randomBelow } from '../../base/random.js'
 
 /**
  * Every position once per round, in a fresh random order each round: no member waits longer than two rounds for a probe. The
@@ -24,7 +24,7 @@ export class ProbeOrder {
       this.#moved.clear()
     }
     const at = this.#drawn++
-    const other = at + below(this.#random, size - at)
+    const other = at + randomBelow(this.#random, size - at)
     const position = this.#moved.get(other) ?? other
     this.#moved.set(other, this.#moved.get(at) ?? at)
     this.#moved.delete(at)

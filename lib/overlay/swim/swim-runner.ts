@@ -5,7 +5,7 @@ import { isSkeinError } from '../../base/errors.js'
 import type { NodeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
-import { visible } from '../../base/text/visible.js'
+import { escapeControls } from '../../base/text/escape-controls.js'
 import type { Evidence, LinkEvent } from '../transport/index.js'
 import { addressOf } from './member.js'
 import type { Effect, Lane, Packet, PeerEvidence, SwimEvent } from './messages.js'
@@ -307,7 +307,7 @@ export class SwimRunner implements Membership, AsyncDisposable {
 
   /** Each line begins with this member's id, because several peers may share a process. */
   #trace(line: string | undefined): void {
-    if (line !== undefined) debug('%s: %s', this.#o.node, visible(line))
+    if (line !== undefined) debug('%s: %s', this.#o.node, escapeControls(line))
   }
 
   #keep(peer: string, address: string): void {

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import debug from 'debug'
 import { abortable } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
-import { Rounds } from '../../base/async/rounds.js'
+import { SharedIntervals } from '../../base/async/shared-intervals.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { MessageChannel, RaftLane } from '../../base/wire/index.js'
 import type { Rivalry } from '../../model/nodes/duplicates.js'
@@ -74,7 +74,7 @@ const waitersMax = 1024
 export class LinkPool implements AsyncDisposable {
   readonly #host: LinkHost
   readonly #options: ResolvedLinkOptions
-  readonly #rounds: Rounds
+  readonly #rounds: SharedIntervals
   readonly instance: string
   readonly #links = new Map<string, Link>()
   /** Every link that has not ended yet, in whatever state. */
@@ -114,7 +114,7 @@ export class LinkPool implements AsyncDisposable {
       link: (node) => this.#links.get(node),
     })
     this.#clients = new ClientVerifier(this.#options.clock)
-    this.#rounds = new Rounds(this.#options.clock, this.#options.keepAliveMs)
+    this.#rounds = new SharedIntervals(this.#options.clock, this.#options.keepAliveMs)
     this.#bulk = new BulkLinks({ clock: this.#options.clock, dial: (node, address) => this.#dialBulk(node, address) })
     this.#stuck = new StuckLinks({
       clock: this.#options.clock,

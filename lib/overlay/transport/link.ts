@@ -1,9 +1,9 @@
 import { SkeinBug } from '../../base/assert.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
-import type { Rounds } from '../../base/async/rounds.js'
+import type { SharedIntervals } from '../../base/async/shared-intervals.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { badFrame } from '../../base/wire/frame.js'
-import { Assembler, channels, type Frame, type MessageChannel, type RaftLane, readFrame } from '../../base/wire/index.js'
+import { channels, FrameAssembler, type LinkFrame, type MessageChannel, type RaftLane, readFrame } from '../../base/wire/index.js'
 import { authorize, authorizeOutgoing } from '../../protocol/contract/authorize.js'
 import {
   type Credentials,
@@ -62,7 +62,7 @@ export interface LinkDeps {
   readonly host: LinkHost
   readonly options: ResolvedLinkOptions
   /** A shared timer that fires every `keepAliveMs`. */
-  readonly rounds: Rounds
+  readonly rounds: SharedIntervals
   /** A random id of this process, the same for all its links. */
   readonly instance: string
   readonly events: LinkEvents
@@ -85,7 +85,7 @@ export class Link implements RpcLink {
   readonly #deps: LinkDeps
   readonly #handshake: Handshake
   readonly #outbox: Outbox
-  readonly #assembler = new Assembler()
+  readonly #assembler = new FrameAssembler()
   readonly #rpc: Rpc
   readonly #ended = deferred<ConnectionEnd>()
   #state: 'shaking' | 'up' | 'down' = 'shaking'
@@ -265,7 +265,7 @@ export class Link implements RpcLink {
     this.#take(this.#handshake.receive(frame.payload))
   }
 
-  #dispatch(frame: Frame): void {
+  #dispatch(frame: LinkFrame): void {
     const { name } = frame.channel
     // The peer does not know yet that it must renew its certificate. Ignore these frames, and let its calls report that.
     if (mustRenew(this.identity) && (name === 'raft' || name === 'appends' || name === 'gossip' || name === 'swim')) return
@@ -305,7 +305,7 @@ export class Link implements RpcLink {
   }
 
   /** Throws if the peer's role may not send on this channel. */
-  #rejectChannel(name: Frame['channel']['name']): void {
+  #rejectChannel(name: LinkFrame['channel']['name']): void {
     const { role } = this.identity
     if ((name === 'raft' || name === 'appends') && role !== 'manager') throw badFrame('channel', `a ${role} sends no raft frames`)
     if ((name === 'gossip' || name === 'swim') && !this.#isMember())

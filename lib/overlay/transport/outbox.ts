@@ -1,7 +1,7 @@
 import { BoundedQueue } from '../../base/async/bounded-queue.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { SkeinError } from '../../base/errors.js'
-import { type Channel, channels, framePayloadMaxBytes, framePieceMinBytes, framesOf } from '../../base/wire/index.js'
+import { channels, framePayloadMaxBytes, framePieceMinBytes, framesOf, type LinkChannel } from '../../base/wire/index.js'
 import { Pace } from './pace.js'
 import type { Connection } from './transport.js'
 
@@ -83,7 +83,7 @@ export class Outbox {
   }
 
   /** Sends ahead of everything queued. False when it was dropped: congested, too large, or closed. */
-  sendLossy(channel: Channel, message: Uint8Array): boolean {
+  sendLossy(channel: LinkChannel, message: Uint8Array): boolean {
     if (this.#closed) return false
     if (message.length > channel.maxBytes || this.#connection.bufferedBytes >= lossyMaxBytes) {
       this.dropped++
@@ -107,12 +107,12 @@ export class Outbox {
   }
 
   /** For the handshake: ahead of everything, never dropped. */
-  sendAtOnce(channel: Channel, message: Uint8Array): void {
+  sendAtOnce(channel: LinkChannel, message: Uint8Array): void {
     for (const frame of framesOf(this.version, channel, message)) this.#give(frame)
   }
 
   /** Replies to a control message ahead of all queues. Returns false if closed or if `responsesMax` replies are still buffered. */
-  sendResponse(channel: Channel, message: Uint8Array): boolean {
+  sendResponse(channel: LinkChannel, message: Uint8Array): boolean {
     const goneBytes = this.#writtenBytes - this.#connection.bufferedBytes
     this.#responses = this.#responses.filter((upToBytes) => upToBytes > goneBytes)
     if (this.#closed || this.#responses.length >= responsesMax) return false
@@ -126,7 +126,7 @@ export class Outbox {
    * @param bound as in `sendOrdered`, applied to the connection's buffer.
    * @throws {SkeinError} ERR_SKEIN_BUSY
    */
-  sendAhead(channel: Channel, message: Uint8Array, bound: 'bounded' | 'always'): void {
+  sendAhead(channel: LinkChannel, message: Uint8Array, bound: 'bounded' | 'always'): void {
     if (this.#closed) return
     const bufferedBytes = this.#connection.bufferedBytes
     if (bound === 'bounded' && bufferedBytes >= lossyMaxBytes) throw busy(bufferedBytes)
@@ -139,7 +139,7 @@ export class Outbox {
    * @param bound `always` ignores the queue's bound, for messages without which calls could not end.
    * @throws {SkeinError} ERR_SKEIN_BUSY, ERR_SKEIN_TOO_LARGE
    */
-  sendOrdered(channel: Channel, message: Uint8Array, bound: 'bounded' | 'always'): void {
+  sendOrdered(channel: LinkChannel, message: Uint8Array, bound: 'bounded' | 'always'): void {
     if (this.#closed) return
     if (message.length > channel.maxBytes) {
       throw new SkeinError(

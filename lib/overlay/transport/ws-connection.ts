@@ -1,7 +1,7 @@
 import type { TLSSocket } from 'node:tls'
 import type { WebSocket } from 'ws'
 import { messageOf } from '../../base/errors.js'
-import { queueMicrotask, real } from '../../base/timers.js'
+import { queueMicrotask, realTimers } from '../../base/timers.js'
 import { bindingBytes } from '../../protocol/security/index.js'
 import type { Connection, ConnectionEnd, ConnectionUser } from './transport.js'
 
@@ -62,7 +62,7 @@ export class WsConnection implements Connection {
   }
 
   cork(): void {
-    if (this.#corks++ === 0) real.nextTick(this.#uncork)
+    if (this.#corks++ === 0) realTimers.nextTick(this.#uncork)
     // A lone message leaves at once, so that the other end works meanwhile. The previous tick predicts whether more will follow.
     if ((this.#wasBurst || this.#corks > 1) && this.#tls.writableCorked === 0) this.#tls.cork()
   }

@@ -2,12 +2,12 @@
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
-import type { Seeds } from '../../control/client/connection/seeds.js'
+import type { SeedResolver } from '../../control/client/connection/seeds.js'
 import { type InterfaceAddress, isAnywhere } from '../../overlay/transport/index.js'
 import { hasSeveralNetworks } from './choose-address.js'
 
 export interface AwaitNamesDeps {
-  readonly seeds: Seeds
+  readonly seeds: SeedResolver
   /** Where the peer listens; '' when it only dials out. */
   readonly bound: string
   readonly advertise: string | undefined

@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import { setImmediate } from '../../base/timers.js'
 import { CallQueue } from '../../control/client/connection/call-queue.js'
-import { PutGatherer } from '../../control/client/connection/put-gatherer.js'
+import { PutBatcher } from '../../control/client/connection/put-batcher.js'
 import { callClockOf } from '../../features/coordination/deps.js'
 import type { Coordinator } from '../../features/coordination/index.js'
 import type { Replication } from '../../protocol/contract/apps/machines.js'
@@ -38,7 +38,7 @@ export class AppSide implements Holders {
 
   constructor(deps: ApiDeps) {
     const clock = callClockOf(deps)
-    const caller = new CallQueue(new PutGatherer(deps.caller, clock), clock)
+    const caller = new CallQueue(new PutBatcher(deps.caller, clock), clock)
     this.#namespaces = new NamespaceApis({ ...deps, caller, busy: this.#busy })
     const { api, coordinator } = apiOver({ ...deps, caller, busy: this.#busy }, this.#namespaces.get)
     this.#calls = caller

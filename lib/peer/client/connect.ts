@@ -1,11 +1,11 @@
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
-import { guarded, invalidLoggerMessage, isLogger, stderrLogger } from '../../base/loggers.js'
+import { invalidLoggerMessage, isLogger, safeLogger, stderrLogger } from '../../base/loggers.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import { ClientLinks, type ClientNetwork } from '../../control/client/connection/client-links.js'
+import { LeaderShortcut } from '../../control/client/connection/leader-shortcut.js'
 import { LinkCaller } from '../../control/client/connection/link-caller.js'
-import { ManagerChoice } from '../../control/client/connection/manager-choice.js'
-import { Shortcut } from '../../control/client/connection/shortcut.js'
+import { ManagerSelector } from '../../control/client/connection/manager-selector.js'
 import { OptionWarnings } from '../../model/option-warnings.js'
 import { invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
@@ -57,7 +57,7 @@ export function checkConnect(url: string, o: ClientOptions): Logger {
     throw invalidOption('logger', `connect: logger: ${invalidLoggerMessage}`, undefined)
   if (o.reread !== undefined && typeof o.reread !== 'function')
     throw invalidOption('reread', 'connect: reread: expected a function that resolves with a URL', undefined)
-  const logger = o.logger === undefined ? stderrLogger() : guarded(o.logger)
+  const logger = o.logger === undefined ? stderrLogger() : safeLogger(o.logger)
   new OptionWarnings(logger).flag('connect', 'discover', o.discover, 'only the managers in the URL are used')
   return logger
 }
@@ -66,8 +66,12 @@ export function checkConnect(url: string, o: ClientOptions): Logger {
 export function clientParts(network: ClientNetwork, url: string, reread: ClientOptions['reread'], logger: Logger) {
   const { clock } = network
   const links = new ClientLinks(network, url, reread)
-  const shortcut = new Shortcut({ clock, candidates: (than) => links.candidates(than), dial: (address) => links.dial(address) })
-  const choice = new ManagerChoice(links, shortcut)
+  const shortcut = new LeaderShortcut({
+    clock,
+    candidates: (than) => links.candidates(than),
+    dial: (address) => links.dial(address),
+  })
+  const choice = new ManagerSelector(links, shortcut)
   const caller = new LinkCaller({ clock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
   const self = { node: `client-${makeId(systemRandom)}` }
   return { links, choice, deps: { caller, clock, random: systemRandom, logger, self: () => self, task: process.env.SKEIN_TASK } }

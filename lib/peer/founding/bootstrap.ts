@@ -7,9 +7,9 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
-import { below, type Random } from '../../base/random.js'
+import { type Random, randomBelow } from '../../base/random.js'
 import { clientPool } from '../../control/client/connection/client-pool.js'
-import type { Seeds } from '../../control/client/connection/seeds.js'
+import type { SeedResolver } from '../../control/client/connection/seeds.js'
 import type { Triage } from '../../overlay/swim/index.js'
 import { evidenceOf, type LinkPool, type Transport } from '../../overlay/transport/index.js'
 import {
@@ -51,7 +51,7 @@ export interface BootstrapDeps {
   /** The number of founders. */
   readonly expect: number
   readonly self: Person
-  readonly seeds: Seeds
+  readonly seeds: SeedResolver
   /** Paxos state saved by a previous run. */
   readonly memory: Uint8Array | undefined
   /** Durable when it resolves. */
@@ -394,7 +394,7 @@ async function makeBeginning(
   const taken = new Set<number>()
   const members = people.map(({ publicKey, ...person }) => {
     let raftId = 0
-    while (raftId === 0 || taken.has(raftId)) raftId = 1 + below(random, 2 ** 48 - 1)
+    while (raftId === 0 || taken.has(raftId)) raftId = 1 + randomBelow(random, 2 ** 48 - 1)
     taken.add(raftId)
     const subject = { cluster: root.cluster, role: 'manager', id: person.id } as const
     return { ...person, raftId, certificate: issueFrom(access, authority, subject, publicKey, lifetimes.nodeMs) }

@@ -1,4 +1,4 @@
-import { everyShared, Rounds } from '../../base/async/rounds.js'
+import { everyShared, SharedIntervals } from '../../base/async/shared-intervals.js'
 import type { Clock } from '../../base/clock.js'
 
 const tickMs = 2_000
@@ -8,7 +8,7 @@ const tickMs = 2_000
  * costs more than most checks do. The first call of such a period comes up to two seconds early.
  */
 export function choreClock(clock: Clock): Clock {
-  const ticks = new Rounds(clock, tickMs)
+  const ticks = new SharedIntervals(clock, tickMs)
   return {
     now: () => clock.now(),
     wallMs: () => clock.wallMs(),

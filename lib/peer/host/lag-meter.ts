@@ -1,7 +1,7 @@
 /** Measures event loop lag on an existing timer, so that an idle process is not woken for it. */
 
 import type { Clock } from '../../base/clock.js'
-import { real } from '../../base/timers.js'
+import { realTimers } from '../../base/timers.js'
 
 export interface Lag {
   /** The worse of the last two samples, which enclose the work that was timed since. */
@@ -35,9 +35,9 @@ export class LagMeter {
 
   /** A timer is punctual on a blocked thread if its period is a multiple of the blocks. The length of one turn shows them. */
   #timeTick(): void {
-    real.setImmediate(() => {
+    realTimers.setImmediate(() => {
       const startMs = this.#clock.now()
-      real.setImmediate(() => {
+      realTimers.setImmediate(() => {
         this.#tickMs = this.#clock.now() - startMs
       })
     })

@@ -4,7 +4,7 @@
  */
 
 import { isOneOf, messageOf } from '../../base/errors.js'
-import { guarded, stderrLogger } from '../../base/loggers.js'
+import { safeLogger, stderrLogger } from '../../base/loggers.js'
 import { pause } from '../../base/pause.js'
 import { systemClock } from '../../base/system.js'
 import type { PeerOptions } from '../options.js'
@@ -25,7 +25,7 @@ export async function afterPredecessor<T>(options: PeerOptions | undefined, star
       return await start()
     } catch (error) {
       if (!isOneOf(error, ['ERR_SKEIN_DIR_IN_USE', 'ERR_SKEIN_PORT_IN_USE']) || systemClock.now() >= untilMs) throw error
-      const logger = options?.logger === undefined ? stderrLogger() : guarded(options.logger)
+      const logger = options?.logger === undefined ? stderrLogger() : safeLogger(options.logger)
       if (isFirst) logger.warn({ why: messageOf(error) }, 'waiting for pm2 to stop the previous instance')
       await pause(systemClock, retryMs, options?.signal)
     }

@@ -4,8 +4,8 @@ import { isSkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
 import { joinCluster } from '../../control/client/connection/join-requests.js'
-import { type Lookup, Seeds } from '../../control/client/connection/seeds.js'
-import type { Founding } from '../../control/manager/index.js'
+import { type HostLookup, SeedResolver } from '../../control/client/connection/seeds.js'
+import type { FoundingRecords } from '../../control/manager/index.js'
 import type { Availability } from '../../model/nodes/node.js'
 import type { Triage } from '../../overlay/swim/index.js'
 import type { LinkPool, Transport } from '../../overlay/transport/index.js'
@@ -28,7 +28,7 @@ export interface ClusterJoinDeps {
   readonly own: OwnKeys
   readonly pool: LinkPool
   readonly transport: Transport | undefined
-  readonly lookup: Lookup
+  readonly lookup: HostLookup
   readonly triage: Triage
   readonly startupWatch: StartupWatch
   readonly clock: Clock
@@ -79,7 +79,7 @@ export class ClusterJoin {
       token: founding,
       expect,
       self: { id, name, address, availability, labels, ...(isEphemeral && { isEphemeral }), publicKey: own.keys.publicKey },
-      seeds: new Seeds(addresses, deps.lookup, clock),
+      seeds: new SeedResolver(addresses, deps.lookup, clock),
       memory: own.meeting,
       save: (memory) => own.keepMeeting(memory),
       transport: deps.transport,
@@ -128,7 +128,7 @@ export function foundingOf(
   own: OwnKeys,
   { node: id, raftId, founding, name, address }: StoredIdentity,
   { availability, labels, isEphemeral }: Pick<ClusterJoinDeps, 'availability' | 'labels' | 'isEphemeral'>,
-): Founding | undefined {
+): FoundingRecords | undefined {
   const { certificate, founding: access } = own
   if (founding !== true || access === undefined || certificate === undefined || raftId === undefined) return undefined
   const alone = { id, raftId, certificate, name, address, availability, labels, ...(isEphemeral && { isEphemeral }) }
@@ -151,7 +151,7 @@ async function join(
   own.credentials.replace({ own: undefined, trust: trustOfToken(token) })
   const response = await joinCluster({
     pool,
-    addresses: new Seeds([...new Set([...addresses, ...met])], lookup, clock),
+    addresses: new SeedResolver([...new Set([...addresses, ...met])], lookup, clock),
     clock,
     random,
     signal,

@@ -6,7 +6,7 @@ import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import { clientPool } from '../../control/client/connection/client-pool.js'
-import type { Seeds } from '../../control/client/connection/seeds.js'
+import type { SeedResolver } from '../../control/client/connection/seeds.js'
 import type { Manager } from '../../control/manager/index.js'
 import { type Duplicate, type Duplicates, describeDuplicates, probeEveryMs } from '../../model/nodes/duplicates.js'
 import type { Link, LinkPool, Transport } from '../../overlay/transport/index.js'
@@ -18,7 +18,7 @@ import { isOf } from './startup-plan.js'
 export interface JoinWatchDeps {
   readonly dir: string | undefined
   readonly token: JoinToken
-  readonly seeds: Seeds
+  readonly seeds: SeedResolver
   readonly credentials: Credentials
   readonly pool: LinkPool
   readonly duplicates: Duplicates

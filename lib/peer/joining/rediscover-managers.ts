@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.js'
 import type { SkeinError } from '../../base/errors.js'
 import { isRejectionOf } from '../../control/client/connection/call-managers.js'
 import { managersAsOf } from '../../control/client/connection/join-requests.js'
-import type { Seeds } from '../../control/client/connection/seeds.js'
+import type { SeedResolver } from '../../control/client/connection/seeds.js'
 import type { Manager } from '../../control/manager/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
@@ -18,7 +18,7 @@ export interface ManagerRediscoveryDeps {
   /** This peer's own address. */
   address?(): string
   /** Undefined without a join string. */
-  readonly seeds: Seeds | undefined
+  readonly seeds: SeedResolver | undefined
   readonly pool: LinkPool
   readonly clock: Clock
   /** Undefined on a worker. */

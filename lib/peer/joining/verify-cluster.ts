@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
 import { clientPool } from '../../control/client/connection/client-pool.js'
-import type { Seeds } from '../../control/client/connection/seeds.js'
+import type { SeedResolver } from '../../control/client/connection/seeds.js'
 import type { Transport } from '../../overlay/transport/index.js'
 import { Credentials, foundingRoot, type JoinToken, trustOfToken } from '../../protocol/security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
@@ -14,7 +14,7 @@ export interface VerifyClusterOptions {
   readonly cluster: string
   /** The join token, whose root the directory does not know. */
   readonly token: JoinToken
-  readonly seeds: Pick<Seeds, 'list'>
+  readonly seeds: Pick<SeedResolver, 'list'>
   readonly transport: Transport | undefined
   readonly clock: Clock
   readonly random: Random

@@ -9,7 +9,7 @@ import { LevelStorage } from '../../base/storage/index.js'
 import { systemClock } from '../../base/system.js'
 import { releaseLevel } from '../../base/version.js'
 import { certificateFields, writeFirstLog } from '../../control/manager/index.js'
-import type { CopyPart, Founder } from '../../features/backup/index.js'
+import type { CopyPart, RestoringManager } from '../../features/backup/index.js'
 import { KeyStore, keyFile, type StoredKeys, sealSecret } from '../../protocol/security/index.js'
 import { AppliedIndexMarker } from '../../protocol/store/applied-index.js'
 import type { Tables } from '../../protocol/store/index.js'
@@ -19,7 +19,7 @@ import { openStateDir, type StoredIdentity, stateDirAt, unusable, writeIdentity 
 import { planPeer } from '../joining/startup-plan.js'
 import { restoreMarkerFile } from './restore-marker.js'
 
-export interface PlannedFounder extends Founder {
+export interface PlannedFounder extends RestoringManager {
   readonly identity: StoredIdentity
   readonly keys: StoredKeys
   readonly dataKey: Uint8Array

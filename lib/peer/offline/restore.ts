@@ -130,7 +130,7 @@ export async function foundFrom(
 ): Promise<RestoredCluster> {
   // Loaded lazily: the store and Raft storage are half of all modules, and most peers never restore.
   const [
-    { BackupReader, FoundedTables, headBytes, missingBlobWarnings, readHead, restoreWarnings },
+    { BackupReader, RestoredTables, headBytes, missingBlobWarnings, readHead, restoreWarnings },
     { planFounder, rejectUsedDir, writeFounder },
   ] = await Promise.all([import('../../features/backup/index.js'), import('./founder-dir.js')])
   await rejectUsedDir(dir)
@@ -140,7 +140,7 @@ export async function foundFrom(
     const line = start.subarray(0, headBytes)
     const head = readHead(line, file)
     const founder = await planFounder({ dir, name, nowMs: systemClock.wallMs(), random: systemRandom })
-    const [tables, found, copies] = [new FoundedTables(head, founder), [] as CopyPart[], new Set<string>()]
+    const [tables, found, copies] = [new RestoredTables(head, founder), [] as CopyPart[], new Set<string>()]
     const reader = new BackupReader(await keyOf(Buffer.from(head.salt, 'base64')), line, file, (part) => found.push(part))
     let full: Tables | undefined
     const take = (chunk: Uint8Array | undefined): void => {

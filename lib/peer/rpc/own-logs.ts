@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { isDisconnect } from '../../base/retry.js'
-import type { LinkChoice } from '../../control/client/connection/link-caller.js'
+import type { LinkSelector } from '../../control/client/connection/link-caller.js'
 import { noticeLine, retryMs } from '../../control/manager/api/logs/merge-logs.js'
 import { gatherLogs, type LogScope, rejectConflicts } from '../../control/manager/api/logs/retained-logs.js'
 import { visibilityOf } from '../../control/manager/api/visibility.js'
@@ -20,7 +20,7 @@ import type { Agent } from '../../runtime/agent/index.js'
 interface OwnLogsDeps {
   readonly clock: Clock
   readonly relay: ControlCaller
-  readonly choice: LinkChoice
+  readonly choice: LinkSelector
   readonly stopping: AbortSignal
   agent(): Agent | undefined
   self(): { readonly id: string; readonly name: string }

@@ -4,7 +4,7 @@ import { dataStatsOf } from '../../control/orchestrator/volumes/data-stats.js'
 import { backupStatus } from '../../features/backup/leader/status.js'
 import { recentFailovers } from '../../features/problems/failovers.js'
 import { recentCrashes } from '../../features/problems/of-crashes.js'
-import type { Labels, MetricValues, Sample } from '../../features/web/monitoring/prometheus.js'
+import type { MetricLabels, MetricValues, PrometheusSample } from '../../features/web/monitoring/prometheus.js'
 import { failedRuns } from '../../model/apps/failed-runs.js'
 import { nameKey } from '../../model/apps/lease.js'
 import { unscopedData } from '../../model/data/volume.js'
@@ -35,8 +35,8 @@ type Measures<Item> = Readonly<Record<string, (item: Item) => number | boolean |
 
 export function workloadMetrics({ view, wallMs, services, nodes, usage, problems, restartsOf }: Workloads): MetricValues {
   const duties = [...view.leases.duties()].filter((duty) => !view.leases.isIdle(nameKey(duty)))
-  const ofService = (item: InNamespace & { readonly name: string }): Labels => labelsOf(item, { service: item.name })
-  const ofNode = ({ name }: { readonly name: string }): Labels => ({ node: name })
+  const ofService = (item: InNamespace & { readonly name: string }): MetricLabels => labelsOf(item, { service: item.name })
+  const ofNode = ({ name }: { readonly name: string }): MetricLabels => ({ node: name })
   return {
     ...seriesOf([...view.queues.all()], (queue) => labelsOf(queue, { queue: queue.name }), {
       skein_queue_schedule_skips_total: ({ skipped = 0 }) => skipped,
@@ -126,7 +126,7 @@ export function backupMetrics(view: View, wallMs: number): MetricValues {
 }
 
 export function queueMetrics(queues: readonly QueueStatus[]): MetricValues {
-  const ofQueue = (queue: QueueStatus): Labels => labelsOf(queue, { queue: queue.name })
+  const ofQueue = (queue: QueueStatus): MetricLabels => labelsOf(queue, { queue: queue.name })
   return {
     skein_queue_jobs: queues.flatMap((queue) =>
       Object.entries(queue.counts).map(([state, value]) => ({ labels: { ...ofQueue(queue), state }, value })),
@@ -159,8 +159,8 @@ export function cacheMetrics({ cacheBytes, items }: CacheStatus): MetricValues {
 }
 
 /** An item whose measure is undefined has no sample. */
-function seriesOf<Item>(items: readonly Item[], labels: (item: Item) => Labels, measures: Measures<Item>): MetricValues {
-  const samplesOf = (measure: Measures<Item>[string]): readonly Sample[] =>
+function seriesOf<Item>(items: readonly Item[], labels: (item: Item) => MetricLabels, measures: Measures<Item>): MetricValues {
+  const samplesOf = (measure: Measures<Item>[string]): readonly PrometheusSample[] =>
     items.flatMap((item) => {
       const value = measure(item)
       return value === undefined ? [] : { labels: labels(item), value: Number(value) }
@@ -168,7 +168,7 @@ function seriesOf<Item>(items: readonly Item[], labels: (item: Item) => Labels, 
   return Object.fromEntries(Object.entries(measures).map(([name, measure]) => [name, samplesOf(measure)]))
 }
 
-function labelsOf({ namespace }: InNamespace, labels: Labels): Labels {
+function labelsOf({ namespace }: InNamespace, labels: MetricLabels): MetricLabels {
   return namespace === undefined ? labels : { namespace, ...labels }
 }
 

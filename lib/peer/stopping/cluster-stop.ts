@@ -1,8 +1,8 @@
 /** Detects that the whole cluster is stopping, so that the last peers do not wait for writes that cannot commit. */
-import type { Membership } from '../../control/dispatcher/index.js'
+import type { MembershipView } from '../../control/dispatcher/index.js'
 
 export interface ClusterStopDeps {
-  readonly membership: Pick<Membership, 'member' | 'observe'>
+  readonly membership: Pick<MembershipView, 'member' | 'observe'>
   /** Node ids; undefined on a worker, which does not know who votes. */
   voters(): readonly string[] | undefined
   /** Node ids. */

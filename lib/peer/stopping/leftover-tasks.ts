@@ -1,7 +1,7 @@
 /** Ends what an earlier start has kept running, for a peer that learns during its start that its node was removed. */
 
 import { messageOf } from '../../base/errors.js'
-import { invoke, notify } from '../../base/user-code.js'
+import { invokeCallback, notifyListener } from '../../base/user-code.js'
 import { driverDirOf } from '../../runtime/drivers/driver-dir.js'
 import { persistentProxiesOf } from '../../runtime/ingress/index.js'
 import type { PeerState } from '../wiring/peer-state.js'
@@ -12,13 +12,13 @@ export async function stopLeftoverTasks({ agent, dir, stored, options: { drivers
   try {
     for (const driver of agent === undefined ? drivers : []) {
       if (driver.recover === undefined) continue
-      notify(`driver ${driver.name}: attach`, driver.attach?.bind(driver), {
+      notifyListener(`driver ${driver.name}: attach`, driver.attach?.bind(driver), {
         node: stored.node,
         dir: driverDirOf(dir.path, driver.name),
         logger,
         statusChanged() {},
       })
-      await invoke('recover', () => driver.recover?.([])).finally(() => driver.close?.())
+      await invokeCallback('recover', () => driver.recover?.([])).finally(() => driver.close?.())
     }
     await (await persistentProxiesOf(dir.path)).end()
   } catch (error) {

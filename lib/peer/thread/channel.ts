@@ -3,7 +3,7 @@
 import type { MessagePort } from 'node:worker_threads'
 import { whenAborted } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
-import { real } from '../../base/timers.js'
+import { realTimers } from '../../base/timers.js'
 import { type ByteCounter, pack, packError, unpack } from './values.js'
 
 /** A method takes one argument, and a signal if its caller gave one. */
@@ -32,7 +32,7 @@ export class CallChannel<Own, Other extends Methods<Other>> {
     this.#port = port
     // Node takes up to 1,000 messages in one turn, also those that arrive meanwhile. Handling them at once would starve timers and I/O.
     port.on('message', (batch: readonly Message[]) =>
-      real.setImmediate(() => {
+      realTimers.setImmediate(() => {
         for (const message of batch) this.#receive(message)
       }),
     )

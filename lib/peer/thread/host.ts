@@ -1,7 +1,7 @@
 /** Within the thread: serves the app's calls, streams and leases, for a peer or a client. */
 import { setMaxListeners } from 'node:events'
 import { writeSync } from 'node:fs'
-import { Rounds } from '../../base/async/rounds.js'
+import { SharedIntervals } from '../../base/async/shared-intervals.js'
 import type { Logger } from '../../base/logger.js'
 import { stderrLogger } from '../../base/loggers.js'
 import { systemClock } from '../../base/system.js'
@@ -28,7 +28,7 @@ export class Host {
   /** Undefined unless the app hangs. */
   hangReason: string | undefined
   readonly #data: ThreadData
-  readonly #beats = new Rounds(systemClock, deathGraceMs / 5)
+  readonly #beats = new SharedIntervals(systemClock, deathGraceMs / 5)
   /** Never aborts: the reports of ended leases stop with the thread. */
   readonly #stopping = new AbortController().signal
 

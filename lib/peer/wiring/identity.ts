@@ -2,8 +2,8 @@
 
 import { isSkeinError, type SkeinError } from '../../base/errors.js'
 import { isProduction, systemLookup, systemRandom } from '../../base/system.js'
-import type { ManagerChoice } from '../../control/client/connection/manager-choice.js'
-import { Seeds } from '../../control/client/connection/seeds.js'
+import type { ManagerSelector } from '../../control/client/connection/manager-selector.js'
+import { SeedResolver } from '../../control/client/connection/seeds.js'
 import { acceptsMemory } from '../../model/nodes/in-memory.js'
 import type { RenewResponse } from '../../protocol/contract/peers/join.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
@@ -37,7 +37,7 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   const joinString = await resolveJoinOption(join, stored !== undefined, signal)
   const input = joinString === undefined ? undefined : parseJoinString(joinString)
   peer.token = input?.token
-  peer.seeds = input && new Seeds(input.addresses, systemLookup, peer.clock)
+  peer.seeds = input && new SeedResolver(input.addresses, systemLookup, peer.clock)
   const [nowMs, random] = [peer.clock.wallMs(), systemRandom]
   const plan = await planPeer({ dir, name, isNamed, joinString, stored, keys, nowMs, random })
   if (stored === undefined && joinString === undefined && isProduction()) warnOfLoneBootstrap(peer.options)
@@ -163,7 +163,7 @@ async function renewExpired(peer: PeerState, token: JoinToken, keys: KeyPair): P
   }
 }
 
-export function startKeyWork(peer: PeerState, choice: ManagerChoice): void {
+export function startKeyWork(peer: PeerState, choice: ManagerSelector): void {
   const { token, dir } = peer
   const work = new KeyWork({
     own: peer.ownKeys(),

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
-import type { Seeds } from '../../control/client/connection/seeds.js'
+import type { SeedResolver } from '../../control/client/connection/seeds.js'
 import type { BlobStore } from '../../features/blobs/index.js'
 import { OwnMachines } from '../../features/machines/index.js'
 import type { FullManager } from '../../features/manager-list.js'
@@ -58,7 +58,7 @@ export class PeerState {
   stored: StoredIdentity | undefined
   plan: Pick<Plan, 'invitation' | 'doubtful'> | undefined
   token: JoinToken | undefined
-  seeds: Seeds | undefined
+  seeds: SeedResolver | undefined
   /** See `AddressWorld.awaited`. */
   awaitedAddress: string | undefined
   rediscovery: ManagerRediscovery | undefined

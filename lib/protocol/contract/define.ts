@@ -76,7 +76,7 @@ interface Write<Params> {
   readonly isBrief?: true
   /** The leader does not recognise a repeat, so only the caller may retry an attempt whose outcome is unknown. */
   readonly isSentOnce?: true
-  /** Its parameters are those of a put, and the caller's `PutGatherer` may send several in one call. */
+  /** Its parameters are those of a put, and the caller's `PutBatcher` may send several in one call. */
   readonly isPut?: true
   /** The response is a join token, which grants access to the cluster. With `replaced`, the call has changed the token. */
   readonly token?: 'shown' | 'replaced'

@@ -1,5 +1,5 @@
 import { unexpectedOption } from '../../base/errors.js'
-import type { Filled } from '../../base/filled.js'
+import type { RequiredDefined } from '../../base/required-defined.js'
 
 /** How many voters the leader maintains, and when it counts a member as stable or dead. */
 export interface AutopilotOptions {
@@ -13,7 +13,7 @@ export interface AutopilotOptions {
   readonly lagEntriesMax?: number | undefined
 }
 
-export interface ResolvedAutopilotOptions extends Filled<AutopilotOptions> {
+export interface ResolvedAutopilotOptions extends RequiredDefined<AutopilotOptions> {
   /** A member is healthy if it sent a message within this many milliseconds. Equals one election timeout. */
   readonly healthyMs: number
 }

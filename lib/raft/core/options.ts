@@ -1,6 +1,6 @@
 import { SkeinError } from '../../base/errors.js'
-import type { Filled } from '../../base/filled.js'
 import { type Random, seededRandom } from '../../base/random.js'
+import type { RequiredDefined } from '../../base/required-defined.js'
 import type { RaftId, Storage } from './state.js'
 
 /** Options of one peer's core, in ticks, counts and bytes. The runner defines how long a tick lasts. */
@@ -74,7 +74,7 @@ export interface RaftOptions {
 }
 
 /** Options with defaults filled in and bounds checked. Later code does not validate them again. */
-export type ResolvedRaftOptions = Filled<Omit<RaftOptions, 'applied'>> & { readonly applied: number | undefined }
+export type ResolvedRaftOptions = RequiredDefined<Omit<RaftOptions, 'applied'>> & { readonly applied: number | undefined }
 
 const MIB = 1024 * 1024
 

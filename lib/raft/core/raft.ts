@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
-import { below } from '../../base/random.js'
+import { randomBelow } from '../../base/random.js'
 import { hup, isTransferVote } from './campaign.js'
 import { stepCandidate } from './candidate.js'
 import { entriesSizeBytes, payloadSizeBytes } from './entries.js'
@@ -323,7 +323,7 @@ export class Raft implements Server {
     this.electionElapsed = 0
     this.heartbeatElapsed = 0
     const { electionTick, random } = this.options
-    this.randomizedElectionTimeout = electionTick + below(random, electionTick)
+    this.randomizedElectionTimeout = electionTick + randomBelow(random, electionTick)
     abortTransfer(this)
     this.tracker.resetVotes()
     const lastIndex = this.log.lastIndex()

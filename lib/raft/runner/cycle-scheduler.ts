@@ -1,4 +1,4 @@
-import { real } from '../../base/timers.js'
+import { realTimers } from '../../base/timers.js'
 
 /** Schedules the runner's next cycle. Requests before that cycle share it. */
 export class CycleScheduler {
@@ -11,11 +11,11 @@ export class CycleScheduler {
 
   /** After the poll phase, so that messages from several sockets share frames, writes and syncs. */
   afterPoll(): void {
-    this.#immediate ??= real.setImmediate(this.#takeAfterPoll)
+    this.#immediate ??= realTimers.setImmediate(this.#takeAfterPoll)
   }
 
   cancel(): void {
-    real.clearImmediate(this.#immediate)
+    realTimers.clearImmediate(this.#immediate)
     this.#immediate = undefined
   }
 

@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/clock.js'
 import { unexpectedOption } from '../../base/errors.js'
-import { type Filled, withoutUndefined } from '../../base/filled.js'
 import type { AnySnapshot } from '../../base/machines/snapshot-chunks.js'
 import type { Random } from '../../base/random.js'
+import { type RequiredDefined, withoutUndefined } from '../../base/required-defined.js'
 import { rejectAsync } from '../../base/user-code.js'
 import type { ConfState, RaftId } from '../core/index.js'
 import { MemoryFiles, nodeFiles, type WalFiles } from '../wal/index.js'
@@ -80,7 +80,7 @@ export interface RaftRunnerOptions {
   readonly files?: WalFiles | undefined
 }
 
-export type ResolvedRunnerOptions = Filled<Omit<RaftRunnerOptions, 'bootstrap' | 'dir'>> & {
+export type ResolvedRunnerOptions = RequiredDefined<Omit<RaftRunnerOptions, 'bootstrap' | 'dir'>> & {
   readonly dir: string
   readonly bootstrap: ConfState | undefined
 }

@@ -1,5 +1,5 @@
 import createDebug from 'debug'
-import { notify } from '../../base/user-code.js'
+import { notifyListener } from '../../base/user-code.js'
 import type { BasicStatus, ConfState, RaftId } from '../core/index.js'
 
 const debug = createDebug('skein:raft')
@@ -61,7 +61,11 @@ export class RaftEvents {
   notify(event: RaftEvent): void {
     debug('%d: %o', this.#id, event)
     for (const listener of [...this.#listeners])
-      notify('a listener of observe', listener, event.type === 'conf' ? { ...event, conf: copyConf(event.conf) } : { ...event })
+      notifyListener(
+        'a listener of observe',
+        listener,
+        event.type === 'conf' ? { ...event, conf: copyConf(event.conf) } : { ...event },
+      )
   }
 }
 

@@ -1,6 +1,6 @@
 import { assert, SkeinBug } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
-import type { Filled } from '../../base/filled.js'
+import type { RequiredDefined } from '../../base/required-defined.js'
 import { encodeBatches, encodeSeal, type SnapshotMark, type WalBatch } from './batch.js'
 import { nodeFiles, type WalFiles } from './files.js'
 import { Scratch } from './msgpack.js'
@@ -64,7 +64,7 @@ interface Sealed {
  * trusted (Rebello et al., ATC '20).
  */
 export class Wal {
-  readonly #options: Filled<WalOptions>
+  readonly #options: RequiredDefined<WalOptions>
   readonly #head: WalHead
   readonly #sealed: Sealed[]
   #segment: Segment
@@ -79,7 +79,7 @@ export class Wal {
   #entries = 0
   #bytes = 0
 
-  private constructor(options: Filled<WalOptions>, head: WalHead, sealed: Sealed[], segment: Segment) {
+  private constructor(options: RequiredDefined<WalOptions>, head: WalHead, sealed: Sealed[], segment: Segment) {
     this.#options = options
     this.#head = head
     this.#sealed = sealed
@@ -103,7 +103,7 @@ export class Wal {
     }
   }
 
-  static async #create(options: Filled<WalOptions>): Promise<WalOpened> {
+  static async #create(options: RequiredDefined<WalOptions>): Promise<WalOpened> {
     const { files, dir, clusterId, nodeId, growBytes } = options
     const header = { clusterId, nodeId, seq: 1, firstIndex: 1, previousCrc: 0 }
     const segment = await createSegment(files, dir, header, encodeBatches([]), growBytes)
@@ -111,7 +111,7 @@ export class Wal {
     return { wal: new Wal(options, new WalHead(), [], segment), contents, repaired: undefined }
   }
 
-  static async #resume(options: Filled<WalOptions>, recovery: Recovery): Promise<WalOpened> {
+  static async #resume(options: RequiredDefined<WalOptions>, recovery: Recovery): Promise<WalOpened> {
     const { contents, segments, repaired } = recovery
     const [before, last] = [segments.at(-2), segments.at(-1)]
     assert(last !== undefined, 'a recovered log has a last segment')

@@ -7,7 +7,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { type Logger, silentLogger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/storage.js'
-import { notify } from '../../base/user-code.js'
+import { notifyListener } from '../../base/user-code.js'
 import type { GenericIds } from '../../model/nodes/generic.js'
 import type { NodeDescription } from '../../model/nodes/node.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
@@ -202,7 +202,7 @@ export class Agent implements AsyncDisposable {
   async start(): Promise<void> {
     const { node, driverDir } = this.#options
     for (const driver of this.#registry.all())
-      notify(`driver ${driver.name}: attach`, driver.attach?.bind(driver), {
+      notifyListener(`driver ${driver.name}: attach`, driver.attach?.bind(driver), {
         node,
         dir: driverDir?.(driver.name),
         logger: this.#logger,

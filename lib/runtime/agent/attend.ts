@@ -1,6 +1,6 @@
 /** Passes a caller's input and output to a task with `attach`, and ends the task if the caller goes away. */
 import { whenAborted } from '../../base/async/abort.js'
-import { invoke } from '../../base/user-code.js'
+import { invokeCallback } from '../../base/user-code.js'
 import type { ExecOptions } from '../../model/tasks/task-io.js'
 import type { TaskRunner } from './task-runner.js'
 
@@ -20,7 +20,7 @@ export async function attend(runner: TaskRunner, { signal, input, onOutput }: Ex
   }
   const { unit, relayed } = runner.attach({ input: input && fullInput(), onOutput })
   // If this fails, the runner tries again when the job is removed.
-  whenAborted(signal, () => void invoke('unit.stop', () => unit.stop(isHalfFed ? 0 : stopGraceMs)).catch(() => {}))
+  whenAborted(signal, () => void invokeCallback('unit.stop', () => unit.stop(isHalfFed ? 0 : stopGraceMs)).catch(() => {}))
   await relayed
   return (await unit.wait()).code
 }

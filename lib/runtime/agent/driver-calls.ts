@@ -3,7 +3,7 @@ import { whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
-import { invoke, kindOf, warnIfSlow } from '../../base/user-code.js'
+import { invokeCallback, kindOf, warnIfSlow } from '../../base/user-code.js'
 import type { RuntimeDriver } from '../drivers/driver.js'
 import { within } from './waits.js'
 
@@ -36,7 +36,7 @@ export async function callDriver<T>(
     ),
   )
   try {
-    const result = within(clock, driverCallMs, invoke(name, call), abandoned.signal, name)
+    const result = within(clock, driverCallMs, invokeCallback(name, call), abandoned.signal, name)
     return await warnIfSlow(name, result, clock, (message) => logger.warn({ driver: driver.name }, message))
   } catch (error) {
     if (!signal.aborted) logger.warn({ driver: driver.name, why: messageOf(error) }, `${name} failed`)

@@ -7,7 +7,7 @@ import { createReadStream } from 'node:fs'
 import { mkdir, mkdtemp, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { limited } from '../../base/async/limited.js'
+import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { reportedPathsMax } from '../../model/data/files.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
@@ -30,7 +30,7 @@ const setAsideDir = 'written'
 export class TaskFolders {
   readonly #parts: TaskFoldersParts
   /** One unpacking or removal at a time leaves the disk to the log and to running tasks. */
-  readonly #serially = limited(1)
+  readonly #serially = limitConcurrency(1)
   /** The folders that are whole, in the order of their last use. */
   readonly #ready = new Set<string>()
   readonly #syncs = new Set<Promise<void>>()

@@ -9,7 +9,7 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
-import { invoke } from '../../base/user-code.js'
+import { invokeCallback } from '../../base/user-code.js'
 import { abilitiesOf, unmetNeed } from '../../model/nodes/driver-abilities.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import { changesHealth, effectiveHealth, type HealthCheck, startingReason } from '../../model/spec/health.js'
@@ -320,7 +320,7 @@ export class TaskRunner {
       const serviceVariables = traffic?.names && (await traffic.names.variablesOf(task, signal))
       if (serviceVariables !== undefined) this.#task = { ...this.#task, serviceVariables }
       const assigned = assignedOf(this.task, node, await this.#options.payloads(task, signal))
-      work = invoke('prepare', () => driver.prepare({ ...assigned, spec: structuredClone(assigned.spec) }, signal))
+      work = invokeCallback('prepare', () => driver.prepare({ ...assigned, spec: structuredClone(assigned.spec) }, signal))
       this.#hold(checkUnit(await abortable(work, signal, 'prepare'), task))
       if (task.spec.attach && !this.unit?.attach)
         return refused(`the ${driver.name} driver passes no input or terminal to a task`)

@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
-import { invoke, kindOf, warnIfSlow } from '../../base/user-code.js'
+import { invokeCallback, kindOf, warnIfSlow } from '../../base/user-code.js'
 import { parseTaskText } from '../../model/legacy-text/tasks.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
@@ -55,7 +55,7 @@ export class UnitLifecycle {
       own.abort(new Error(`unit.start did not finish within ${driverCallMs / 1_000} s`)),
     )
     let isExplained = false
-    const started = invoke('unit.start', () =>
+    const started = invokeCallback('unit.start', () =>
       this.unit.start(own.signal, (reason) => {
         isExplained = true
         cancelLimit()
@@ -119,14 +119,14 @@ export class UnitLifecycle {
   async remove(): Promise<void> {
     if (this.#hasCleanUpFailed) await this.#cleanUp()
     this.#isRemoved = true
-    const removed = invoke('unit.remove', () => this.unit.remove())
+    const removed = invokeCallback('unit.remove', () => this.unit.remove())
     await (this.unit.isSelfSupervised ? removed : this.#bounded('unit.remove', removed))
   }
 
   #callStop(): Promise<void> {
     if (this.#starting !== undefined) void this.#stopAgainAfter(this.#starting)
     this.#starting = undefined
-    return invoke('unit.stop', () => this.unit.stop(this.#options.task.spec.stopGraceMs))
+    return invokeCallback('unit.stop', () => this.unit.stop(this.#options.task.spec.stopGraceMs))
   }
 
   async #stopAgainAfter(starting: Promise<void>): Promise<void> {
@@ -163,7 +163,7 @@ export class UnitLifecycle {
 
 /** Calls `wait`, and names it in its error. */
 export function endOfUnit(unit: Unit): Promise<UnitEnd> {
-  return invoke('unit.wait', () => unit.wait()).catch((cause: unknown) => {
+  return invokeCallback('unit.wait', () => unit.wait()).catch((cause: unknown) => {
     throw new Error(`unit.wait threw: ${messageOf(cause)}`, { cause })
   })
 }

@@ -3,7 +3,7 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Moment } from '../../base/moment.js'
 import type { Random } from '../../base/random.js'
-import { invoke } from '../../base/user-code.js'
+import { invokeCallback } from '../../base/user-code.js'
 import type { GenericIds } from '../../model/nodes/generic.js'
 import { describeTaskReason } from '../../model/reasons/task.js'
 import { isFailing } from '../../model/spec/health.js'
@@ -429,7 +429,7 @@ export class Worker {
   #dropRetainedLogs(): void {
     const { logger } = this.#options
     for (const [id, log] of this.#retainedLogs)
-      invoke('remove', () => log.remove()).catch((error: unknown) =>
+      invokeCallback('remove', () => log.remove()).catch((error: unknown) =>
         logger.warn({ task: id, why: messageOf(error) }, 'could not remove old lines'),
       )
     this.#retainedLogs.clear()

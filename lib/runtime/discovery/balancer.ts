@@ -1,4 +1,4 @@
-import { hashText, mix } from '../../base/hash.js'
+import { hashText, mixBits } from '../../base/hash.js'
 import type { Random } from '../../base/random.js'
 import type { CatalogTask } from '../../model/traffic/catalog.js'
 import type { Balance } from '../../model/traffic/port.js'
@@ -106,7 +106,7 @@ export class Balancer {
     const canaries = tasks.filter(({ canary }) => canary !== undefined)
     if (canaries.length === 0 || canaries.length === tasks.length) return tasks
     const isDue =
-      balance === 'source' ? (mix(seedOf(source)) >>> 0) % 10_000 < percent * 100 : this.#isCanaryDue(service, percent, after)
+      balance === 'source' ? (mixBits(seedOf(source)) >>> 0) % 10_000 < percent * 100 : this.#isCanaryDue(service, percent, after)
     return isDue ? canaries : tasks.filter(({ canary }) => canary === undefined)
   }
 
@@ -142,7 +142,7 @@ function nearest(tasks: readonly CatalogTask[], near: string): readonly CatalogT
 /** Rendezvous hashing: every node picks the same task for a client, and the loss of a task moves only that task's clients. */
 function bySource(tasks: readonly CatalogTask[], source: string): CatalogTask {
   const seed = seedOf(source)
-  const weighed = tasks.map((task) => ({ task, weight: mix(hashText(task.id, seed)) }))
+  const weighed = tasks.map((task) => ({ task, weight: mixBits(hashText(task.id, seed)) }))
   return weighed.reduce((best, each) => (each.weight > best.weight ? each : best)).task
 }
 

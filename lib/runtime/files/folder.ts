@@ -3,7 +3,7 @@
 import { createReadStream, type Stats } from 'node:fs'
 import { lstat, readdir, readFile, realpath, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { limited } from '../../base/async/limited.js'
+import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { relative } from '../../base/paths.js'
 import { decodeText } from '../../base/text/decode-text.js'
 import { type FilesLimit, filesLimits } from '../../model/data/files.js'
@@ -90,7 +90,7 @@ async function namesInside(folder: string, realFolder: string, files: readonly s
 }
 
 function withModesByContent(entries: readonly TarEntry[], onDisk: (path: string) => Buffer): Promise<readonly TarEntry[]> {
-  const limit = limited(atOnce)
+  const limit = limitConcurrency(atOnce)
   const withMode = async (entry: TarEntry): Promise<TarEntry> =>
     entry.type === 'file' ? { ...entry, mode: await limit(() => modeByContent(onDisk(entry.path))) } : entry
   return Promise.all(entries.map(withMode))

@@ -1,6 +1,6 @@
 /** What an archive of sent files may hold. The sender checks its folder, and every node checks the archive again. */
 import { SkeinError } from '../../base/errors.js'
-import { memory } from '../../base/text/size-text.js'
+import { formatMemory } from '../../base/text/size-text.js'
 import type { FilesLimit } from '../../model/data/files.js'
 import { type ReadEntry, readTar } from './tar-reader.js'
 
@@ -47,7 +47,7 @@ export class ArchiveRules {
     if (type === 'link') this.#links.set(path, link)
     this.#sizeBytes += sizeBytes
     const { bytesMax, entriesMax } = this.#limit
-    if (this.#sizeBytes > bytesMax) throw this.#tooLarge(memory(bytesMax), this.#sizeBytes, bytesMax)
+    if (this.#sizeBytes > bytesMax) throw this.#tooLarge(formatMemory(bytesMax), this.#sizeBytes, bytesMax)
     if (this.#types.size > entriesMax) throw this.#tooLarge(`${entriesMax} files`, this.#types.size, entriesMax)
   }
 

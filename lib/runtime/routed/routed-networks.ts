@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { abortable } from '../../base/async/abort.js'
-import { limited } from '../../base/async/limited.js'
+import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { messageOf } from '../../base/errors.js'
 import { writeFileAtomic } from '../../base/storage/atomic-file.js'
 import type { RoutedPlan } from '../../model/routed/plan.js'
@@ -18,9 +18,9 @@ const planFile = 'routed.json'
 
 export class RoutedNetworks implements ContainerRoutes {
   readonly #deps: RoutedDeps
-  readonly #changes = limited(1)
+  readonly #changes = limitConcurrency(1)
   /** A slow disk must not delay a route. */
-  readonly #writes = limited(1)
+  readonly #writes = limitConcurrency(1)
   #plan: RoutedPlan | undefined
   #router: Router | undefined
   #isStopped = false

@@ -4,7 +4,7 @@
  * Either keeps networks apart by itself, because a reload of the host's firewall removes the rules for a few seconds. Neither lets a
  * packet of a routed network reach the uplink unencrypted.
  */
-import { hashText, mix } from '../../base/hash.js'
+import { hashText, mixBits } from '../../base/hash.js'
 import { blockRange } from '../../model/routed/allocate.js'
 import { routedBridgeOf, tunnelDeviceOf, tunnelPrefix } from '../../model/routed/network.js'
 import type { PlannedNetwork, RoutedPlan } from '../../model/routed/plan.js'
@@ -21,7 +21,7 @@ export interface HostNames {
 
 export function hostNamesOf(node: string): HostNames {
   const device = tunnelDeviceOf(node)
-  return { device, chain: `SKEIN_NET_${device.slice(tunnelPrefix.length)}`, table: 2 ** 20 + (mix(hashText(node)) >>> 2) }
+  return { device, chain: `SKEIN_NET_${device.slice(tunnelPrefix.length)}`, table: 2 ** 20 + (mixBits(hashText(node)) >>> 2) }
 }
 
 /** The networks on which the node has a block. */

@@ -3,7 +3,7 @@ import t from 'tap'
 import { SkeinBug } from '../../../lib/base/assert.js'
 import { isSkeinError } from '../../../lib/base/errors.js'
 import { decode, encode, encodeLent } from '../../../lib/base/wire/index.js'
-import { depthMax, scan } from '../../../lib/base/wire/scan.js'
+import { depthMax, scanMessagePack } from '../../../lib/base/wire/scan.js'
 
 const limitBytes = 1_000_000
 
@@ -28,7 +28,7 @@ t.test('any plain value survives a round trip', async (t) => {
   fc.assert(
     fc.property(plainValue, (value) => {
       const bytes = encode(value)
-      t.equal(scan(bytes), undefined)
+      t.equal(scanMessagePack(bytes), undefined)
       const back = decode(bytes, limitBytes)
       if (Object.is(value, -0)) return
       t.strictSame(JSON.stringify(back, bytesAsText), JSON.stringify(value, bytesAsText))
@@ -69,7 +69,7 @@ t.test('mutated bytes decode to a value or to ERR_SKEIN_BAD_MESSAGE, never to an
 t.test('random bytes either decode or are refused cleanly', async (t) => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
-      const fault = scan(bytes)
+      const fault = scanMessagePack(bytes)
       if (fault === undefined) decode(bytes, limitBytes)
       else t.throws(() => decode(bytes, limitBytes), { code: 'ERR_SKEIN_BAD_MESSAGE' })
     }),
@@ -113,8 +113,8 @@ for (const [title, hex, fault] of rejections) {
 
 t.test('nesting is accepted up to the bound and refused above it', async (t) => {
   const nested = (depth: number) => Uint8Array.from([...Array<number>(depth).fill(0x91), 0x01])
-  t.equal(scan(nested(depthMax)), undefined)
-  t.match(scan(nested(depthMax + 1)), /nested deeper/)
+  t.equal(scanMessagePack(nested(depthMax)), undefined)
+  t.match(scanMessagePack(nested(depthMax + 1)), /nested deeper/)
   t.throws(() => decode(nested(100_000), limitBytes), { code: 'ERR_SKEIN_BAD_MESSAGE' })
 })
 

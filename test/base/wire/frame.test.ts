@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
 import {
-  Assembler,
   channels,
+  FrameAssembler,
   frameMaxBytes,
   framePayloadMaxBytes,
   framePieceMinBytes,
@@ -24,7 +24,7 @@ t.test('a message of any size comes back from its frames, none of them over the 
     const message = new Uint8Array(size).map((_, index) => index % 251)
     const frames = framesOf(1, channels.rpc, message)
     t.ok(frames.every((frame) => frame.length <= frameMaxBytes))
-    const assembler = new Assembler()
+    const assembler = new FrameAssembler()
     const full = frames.map((frame) => assembler.add(readFrame(frame)))
     t.ok(full.slice(0, -1).every((part) => part === undefined))
     t.ok(Buffer.compare(full.at(-1) as Uint8Array, message) === 0, `${size} bytes`)
@@ -35,13 +35,13 @@ t.test('messages of two channels may interleave frame by frame', async (t) => {
   const long = new Uint8Array(framePayloadMaxBytes * 2 + 5).fill(7)
   const [first, second, third] = framesOf(1, channels.rpc, long) as [Uint8Array, Uint8Array, Uint8Array]
   const [raft] = framesOf(1, channels.raft, Uint8Array.of(1, 2)) as [Uint8Array]
-  const assembler = new Assembler()
+  const assembler = new FrameAssembler()
   const full = [first, raft, second, third].map((frame) => assembler.add(readFrame(frame))?.length)
   t.strictSame(full, [undefined, 2, undefined, long.length])
 })
 
 t.test('a message that grows over its channel bound is refused before it is whole', async (t) => {
-  const assembler = new Assembler()
+  const assembler = new FrameAssembler()
   const part = framesOf(1, channels.rpc, new Uint8Array(framePayloadMaxBytes + 1))[0] as Uint8Array
   t.throws(
     () => {
@@ -53,7 +53,7 @@ t.test('a message that grows over its channel bound is refused before it is whol
 
 t.test('tiny fragments are refused, including empty ones', async (t) => {
   const [piece, last] = framesOf(1, channels.rpc, new Uint8Array(framePieceMinBytes + 1), framePieceMinBytes)
-  const assembler = new Assembler()
+  const assembler = new FrameAssembler()
   t.equal(assembler.add(readFrame(piece as Uint8Array)), undefined)
   t.equal(assembler.add(readFrame(last as Uint8Array))?.length, framePieceMinBytes + 1)
   for (const size of [0, 1, framePieceMinBytes - 1]) {
@@ -82,7 +82,7 @@ t.test('random bytes are frames or ERR_SKEIN_BAD_MESSAGE', async (t) => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       try {
-        new Assembler().add(readFrame(bytes))
+        new FrameAssembler().add(readFrame(bytes))
         frames++
       } catch (error) {
         if (!isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error

@@ -1,14 +1,14 @@
 import t from 'tap'
 import type { Clock } from '../../../lib/base/clock.js'
 import { progressOf } from '../../../lib/control/client/follow/converge.js'
-import { follow } from '../../../lib/control/client/follow/follow.js'
+import { followGoals } from '../../../lib/control/client/follow/follow.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { CallHead } from '../../../lib/protocol/contract/call.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
 import type { FollowOptions } from '../../../lib/protocol/contract/watch.js'
 
 function converge(caller: ControlCaller, clock: Clock, service: string, o?: FollowOptions) {
-  return progressOf(follow(caller, clock, [{ type: 'converged', service }], o))
+  return progressOf(followGoals(caller, clock, [{ type: 'converged', service }], o))
 }
 
 t.test('converge closes its watch, even with a change in flight', async (t) => {

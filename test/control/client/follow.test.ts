@@ -1,5 +1,5 @@
 import t from 'tap'
-import { follow } from '../../../lib/control/client/follow/follow.js'
+import { followGoals } from '../../../lib/control/client/follow/follow.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Followed, FollowOptions, Goal } from '../../../lib/protocol/contract/watch.js'
 import { FakeTables, serviceOf, taskOf } from './tables.js'
@@ -11,7 +11,7 @@ function following(tables: FakeTables, goals: readonly Goal[], o?: FollowOptions
   const messages: string[] = []
   const all: Followed[] = []
   const ended = (async () => {
-    for await (const followed of follow(tables, tables.clock, goals, o)) {
+    for await (const followed of followGoals(tables, tables.clock, goals, o)) {
       all.push(followed)
       const { goal, state } = followed
       if (state === 'under way') continue

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { ManagerChoice } from '../../../lib/control/client/connection/manager-choice.js'
+import { ManagerSelector } from '../../../lib/control/client/connection/manager-selector.js'
 import type { Link } from '../../../lib/overlay/transport/index.js'
 
 type StatusResponse = { readonly leader: string | undefined; readonly reachable?: number } | 'nothing'
@@ -31,7 +31,7 @@ function choiceOf(responses: Record<string, StatusResponse>, faster = '') {
   const names = Object.keys(responses)
   const first = linkTo(names[0] as string)
   const shortcut = { isDueAfter: () => true, find: async () => linkTo(faster) }
-  const choice = new ManagerChoice(
+  const choice = new ManagerSelector(
     {
       any: async () => first,
       others: (than) => names.filter((name) => name !== than.identity.node).map((address) => ({ address })),
@@ -95,7 +95,7 @@ t.test('a process that has stopped its links finds no better manager', async (t)
   const stopped = (): never => {
     throw new Error('no links')
   }
-  const choice = new ManagerChoice({ any: stopped, others: stopped, dial: stopped })
+  const choice = new ManagerSelector({ any: stopped, others: stopped, dial: stopped })
   const link = { identity: { node: 'm1', role: 'manager' }, call: async () => stopped() } as unknown as Link
   t.equal(await choice.better(link), false)
 })

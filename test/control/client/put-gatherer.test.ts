@@ -4,7 +4,7 @@ import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import { PutGatherer } from '../../../lib/control/client/connection/put-gatherer.js'
+import { PutBatcher } from '../../../lib/control/client/connection/put-batcher.js'
 import { writerOf } from '../../../lib/control/manager/api/writer.js'
 import { kvOver } from '../../../lib/features/kv/client.js'
 import { kvHandlers } from '../../../lib/features/kv/handlers.js'
@@ -35,7 +35,7 @@ async function manager(faults: Record<string, Error> = {}) {
     return await handlers[method](readParams(method, params), { ...head, namespace: 'default', principal: { role: 'app' } })
   }
   const kv = kvOver(
-    new PutGatherer({ call } as unknown as ControlCaller, clock),
+    new PutBatcher({ call } as unknown as ControlCaller, clock),
     clock,
     new OptionWarnings(silentLogger),
     undefined,
@@ -130,7 +130,7 @@ t.test('while a put awaits its answer, the puts of separate callbacks share a ca
     if (puts?.length !== 0) await responded.promise
     return puts?.map(() => 1) ?? 1
   }
-  const gatherer = new PutGatherer({ call } as unknown as ControlCaller, new ManualClock())
+  const gatherer = new PutBatcher({ call } as unknown as ControlCaller, new ManualClock())
   const put = (key: string) => gatherer.call('kv.put', { key, value: new Uint8Array() }, { requestId: key, deadlineMs: 1_000 })
   const puts = ['a', 'b', 'c', 'd', 'e'].map((key) => setImmediate(key).then(put))
   await setImmediate()

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { setbackOf } from '../../../lib/control/client/follow/rollout-end.js'
+import { rolloutInterruptionOf } from '../../../lib/control/client/follow/rollout-end.js'
 import type { Rollout } from '../../../lib/protocol/contract/service-state.js'
 
 t.test('a wait fails only for a rollout that concerns its caller', async (t) => {
@@ -17,5 +17,5 @@ t.test('a wait fails only for a rollout that concerns its caller', async (t) => 
     ['the rollback that it asked for', requested, 3, undefined],
     ['a rollback that another operator asked for', requested, 2, 'superseded'],
   ] as const)
-    t.equal(setbackOf({ rollout: rollout as Rollout }, awaited), setback, what)
+    t.equal(rolloutInterruptionOf({ rollout: rollout as Rollout }, awaited), setback, what)
 })

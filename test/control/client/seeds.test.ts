@@ -2,7 +2,7 @@ import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { type CallManagersOptions, callManagers } from '../../../lib/control/client/connection/call-managers.js'
-import { Seeds } from '../../../lib/control/client/connection/seeds.js'
+import { SeedResolver } from '../../../lib/control/client/connection/seeds.js'
 import { ManualClock } from '../../../lib/lab/testing/index.js'
 import type { Link, LinkPool } from '../../../lib/overlay/transport/index.js'
 
@@ -21,7 +21,7 @@ t.test('a name expands to all its addresses, without duplicates', async (t) => {
     ['seeds.example', ['10.0.0.1', '10.0.0.2', '::1']],
     ['10.0.0.2', ['10.0.0.2']],
   ])
-  const seeds = new Seeds(['seeds.example:7946', '10.0.0.2:7946'], names(table), new ManualClock())
+  const seeds = new SeedResolver(['seeds.example:7946', '10.0.0.2:7946'], names(table), new ManualClock())
   t.strictSame(await seeds.list(), ['10.0.0.1:7946', '10.0.0.2:7946', '[::1]:7946'])
 })
 
@@ -29,7 +29,7 @@ t.test('a name is cached for 15 s and keeps its addresses if the next lookup fai
   const clock = new ManualClock()
   const table = new Map<string, readonly string[]>([['seeds', ['10.0.0.1']]])
   const requests: string[] = []
-  const seeds = new Seeds(['seeds:1'], names(table, requests), clock)
+  const seeds = new SeedResolver(['seeds:1'], names(table, requests), clock)
   t.strictSame(await seeds.list(), ['10.0.0.1:1'])
   table.set('seeds', ['10.0.0.9'])
   clock.advance(14_999)
@@ -45,7 +45,7 @@ t.test('a name is cached for 15 s and keeps its addresses if the next lookup fai
 
 t.test('an unresolved name is looked up on every attempt and reports the reason', async (t) => {
   const table = new Map<string, readonly string[]>()
-  const seeds = new Seeds(['soon:1'], names(table), new ManualClock())
+  const seeds = new SeedResolver(['soon:1'], names(table), new ManualClock())
   t.strictSame(await seeds.list(), [])
   t.match(seeds.unknown, [{ messages: 'soon:1', why: /ENOTFOUND soon/ }])
   table.set('soon', ['10.0.0.1'])
@@ -59,7 +59,7 @@ t.test('a hanging lookup does not hold up the other addresses', async (t) => {
     requests.push(host)
     return host === 'slow' ? await new Promise(() => undefined) : ['10.0.0.1']
   }
-  const seeds = new Seeds(['slow:1', 'a:1'], lookup, clock)
+  const seeds = new SeedResolver(['slow:1', 'a:1'], lookup, clock)
   const list = seeds.list()
   await new Promise((resolve) => setImmediate(resolve))
   clock.advance(2_000)
@@ -125,7 +125,7 @@ t.test('a waiting caller is given the reason once', async (t) => {
 })
 
 t.test('the final error lists each reason once with its addresses, including unresolved names', async (t) => {
-  const seeds = new Seeds(
+  const seeds = new SeedResolver(
     ['a:1', 'b:1', 'gone:1'],
     names(
       new Map([
@@ -181,8 +181,8 @@ t.test('an abort ends the wait for unresolved names, for DNS and for an answer',
   const forever = async (): Promise<never> => await new Promise(() => undefined)
   const clock = new ManualClock()
   const waits: readonly [string, CallManagersOptions['addresses'], () => Promise<Link>][] = [
-    ['names that name nobody', new Seeds(['gone:1'], names(new Map()), clock), forever],
-    ['a name service', new Seeds(['slow:1'], forever, clock), forever],
+    ['names that name nobody', new SeedResolver(['gone:1'], names(new Map()), clock), forever],
+    ['a name service', new SeedResolver(['slow:1'], forever, clock), forever],
     ['an answer', ['a:1'], async () => link(forever)],
   ]
   for (const [what, addresses, dial] of waits) {

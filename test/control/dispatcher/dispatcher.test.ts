@@ -1,9 +1,9 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import type { DialResult } from '../../../lib/control/dispatcher/confirmations.js'
 import { Dispatcher } from '../../../lib/control/dispatcher/dispatcher.js'
-import type { Member, Membership } from '../../../lib/control/dispatcher/index.js'
+import type { DialResult } from '../../../lib/control/dispatcher/exit-probes.js'
+import type { MemberLiveness, MembershipView } from '../../../lib/control/dispatcher/index.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
 import type { Assignments, ManagerAddress, SessionHello } from '../../../lib/protocol/contract/peers/session.js'
@@ -23,7 +23,7 @@ const hello: SessionHello = { description, address: 'h:9', reports: [] }
 const never = new AbortController().signal
 
 async function setUp(
-  membership?: Membership,
+  membership?: MembershipView,
   rows?: Rows<TaskRow>,
   found: DialResult = 'refused',
   confirm?: () => Promise<void>,
@@ -189,7 +189,7 @@ t.test('a worker that stays silent is down after the pause tolerance, and regist
 })
 
 t.test('a new leader keeps nodes that membership reports alive, and marks down nodes that two members accuse', async (t) => {
-  const members = new Map<string, Member>([
+  const members = new Map<string, MemberLiveness>([
     [a, { state: 'alive', accusers: 0, isRefused: false, sinceMs: 0, heardMs: 0 }],
     [b, { state: 'failed', accusers: 3, isRefused: false, sinceMs: 0, heardMs: -5_000 }],
   ])

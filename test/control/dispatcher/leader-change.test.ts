@@ -2,7 +2,7 @@ import t, { type Test } from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { Dispatcher } from '../../../lib/control/dispatcher/dispatcher.js'
-import type { Membership } from '../../../lib/control/dispatcher/node-watch.js'
+import type { MembershipView } from '../../../lib/control/dispatcher/node-watch.js'
 import { defaultClusterSettings } from '../../../lib/model/cluster.js'
 import { description, found, node, openHarness, service } from '../../protocol/store/harness.js'
 
@@ -10,7 +10,7 @@ const workers = 10_000
 const stepMs = 100
 
 /** Simulates 10,000 workers, each running one task, that register with a new leader at the default rate limit. */
-async function changeLeader(t: Test, membershipAt: (nowMs: () => number) => Membership | undefined): Promise<Set<string>> {
+async function changeLeader(t: Test, membershipAt: (nowMs: () => number) => MembershipView | undefined): Promise<Set<string>> {
   const { store, clock, submit } = await openHarness()
   const ids = Array.from({ length: workers }, (_, at) => `w${String(at).padStart(11, '0')}`)
   await submit(found)

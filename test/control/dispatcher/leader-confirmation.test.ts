@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
-import { Contacts } from '../../../lib/control/dispatcher/contacts.js'
+import { NodeContacts } from '../../../lib/control/dispatcher/contacts.js'
 import { LeaderConfirmation } from '../../../lib/control/dispatcher/leader-confirmation.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { SetClock } from '../../base/set-clock.js'
@@ -68,7 +68,7 @@ t.test('a confirmation also ages while the machine is suspended', async (t) => {
 t.test('silence counts from the last reply to a node, or else from the start of the term', async (t) => {
   const clock = new ManualClock()
   clock.advance(10_000)
-  const contacts = new Contacts(clock)
+  const contacts = new NodeContacts(clock)
   clock.advance(2_000)
   t.equal(contacts.silentMs('a'), 2_000)
   contacts.recordResponse('a')

@@ -1,6 +1,11 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { evaluateNodes, type Member, type NodeDecisions, type Signs } from '../../../lib/control/dispatcher/node-liveness.js'
+import {
+  evaluateNodes,
+  type LivenessSignals,
+  type MemberLiveness,
+  type NodeDecisions,
+} from '../../../lib/control/dispatcher/node-liveness.js'
 import type { Node, NodeState } from '../../../lib/model/nodes/node.js'
 import { awaitedUntilMs } from '../../../lib/model/tasks/outliving.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
@@ -11,7 +16,7 @@ const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 30_000 
 interface NodeInput {
   readonly state?: NodeState
   readonly message?: string
-  readonly session?: Signs['session']
+  readonly session?: LivenessSignals['session']
   readonly heardMs?: number
   /** Default: `heardMs`. */
   readonly silentFromMs?: number
@@ -19,7 +24,7 @@ interface NodeInput {
   readonly endedMs?: number
   /** Whether a dial was refused after the link ended. Default: true. */
   readonly isConfirmed?: boolean
-  readonly member?: Partial<Member>
+  readonly member?: Partial<MemberLiveness>
 }
 
 /** Nodes named a, b, c …, all of them checked at `nowMs`. */
@@ -27,7 +32,7 @@ function evaluate(nowMs: number, input: readonly NodeInput[], listenUntilMs = 0)
   const ids = input.map((_each, at) => `n${String(at).padStart(4, '0')}`)
   return evaluateNodes({
     nodes: input.map(({ state = 'ready', message = '' }, at) => ({ id: ids[at] as string, state, message })),
-    signs: (node) => {
+    liveness: (node) => {
       const its = input[ids.indexOf(node)]
       if (its === undefined) return undefined
       const {

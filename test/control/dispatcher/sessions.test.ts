@@ -2,10 +2,10 @@ import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { beatPeriodMs, graceMs, provenDeadMs } from '../../../lib/control/dispatcher/heartbeat.js'
-import { Sessions } from '../../../lib/control/dispatcher/sessions.js'
+import { WorkerSessions } from '../../../lib/control/dispatcher/sessions.js'
 
 const settings = { heartbeatMs: 1000, graceFactor: 3, pauseToleranceMs: 30_000 }
-const make = (): Sessions => new Sessions(seededRandom(1))
+const make = (): WorkerSessions => new WorkerSessions(seededRandom(1))
 
 t.test('workers do not beat in step, and never later than a heartbeat apart', async (t) => {
   fc.assert(
@@ -44,16 +44,16 @@ t.test('a node is expected until it registers, and expecting a registered node c
   sessions.expect('a', 0)
   sessions.register('b', 1000)
   sessions.expect('b', 2000)
-  t.match(sessions.signs('a'), { session: 'expected', heardMs: 0 })
-  t.match(sessions.signs('b'), { session: 'registered', heardMs: 1000 })
+  t.match(sessions.liveness('a'), { session: 'expected', heardMs: 0 })
+  t.match(sessions.liveness('b'), { session: 'registered', heardMs: 1000 })
   sessions.forget('b')
-  t.equal(sessions.signs('b'), undefined)
+  t.equal(sessions.liveness('b'), undefined)
 })
 
 t.test('the earliest of the strongest link failures counts, until the node makes contact', async (t) => {
   const sessions = make()
   const session = sessions.register('a', 0)
-  const ended = () => sessions.signs('a')?.ended
+  const ended = () => sessions.liveness('a')?.ended
   sessions.linkDown('a', 'closed', 10)
   sessions.linkDown('a', 'reset', 20)
   sessions.linkDown('a', 'reset', 30)
@@ -64,7 +64,7 @@ t.test('the earliest of the strongest link failures counts, until the node makes
   sessions.linkDown('a', 'reset', 60)
   sessions.linkUp('a')
   t.equal(ended(), undefined)
-  t.equal(sessions.signs('a')?.heardMs, 50, 'reconnecting is not a heartbeat')
+  t.equal(sessions.liveness('a')?.heardMs, 50, 'reconnecting is not a heartbeat')
   sessions.linkDown('stranger', 'reset', 900)
   sessions.confirm('stranger')
   sessions.linkDown('a', 'reset', 70)
@@ -78,10 +78,10 @@ t.test('a closed link is no evidence against a worker that is looking for the le
   const sessions = make()
   sessions.expect('a', 0)
   sessions.linkDown('a', 'closed', 10)
-  t.equal(sessions.signs('a')?.ended, undefined)
+  t.equal(sessions.liveness('a')?.ended, undefined)
   sessions.linkDown('a', 'reset', 10)
   t.same(
-    sessions.signs('a')?.ended,
+    sessions.liveness('a')?.ended,
     { evidence: 'reset', atMs: 10, isConfirmed: false },
     'a link that breaks is a sign of death all the same',
   )
@@ -91,20 +91,20 @@ t.test('a failed registration leaves the node expected', async (t) => {
   const sessions = make()
   const session = sessions.register('a', 0)
   sessions.withdraw('a', session, 100)
-  t.match(sessions.signs('a'), { session: 'expected', heardMs: 100 })
+  t.match(sessions.liveness('a'), { session: 'expected', heardMs: 100 })
   const next = sessions.register('a', 200)
   sessions.withdraw('a', session, 300)
   t.equal(sessions.holds('a', next), true, 'a late withdrawal does not touch the next session')
 })
 
 t.test('a delayed heartbeat from before the link ended does not clear the link failure', async (t) => {
-  const sessions = new Sessions(seededRandom(1))
+  const sessions = new WorkerSessions(seededRandom(1))
   const session = sessions.register('a', 0)
   sessions.linkDown('a', 'reset', 1_000)
   t.equal(sessions.beat('a', session, 950), true, 'it is a beat all the same')
-  t.match(sessions.signs('a'), { heardMs: 950, ended: { evidence: 'reset' } })
+  t.match(sessions.liveness('a'), { heardMs: 950, ended: { evidence: 'reset' } })
   sessions.beat('a', session, 1_040)
-  t.same(sessions.signs('a'), { session: 'registered', heardMs: 1_040, silentFromMs: 1_040, ended: undefined })
+  t.same(sessions.liveness('a'), { session: 'registered', heardMs: 1_040, silentFromMs: 1_040, ended: undefined })
   sessions.beat('a', session, 1_020)
-  t.equal(sessions.signs('a')?.heardMs, 1_040, 'heartbeats on two paths may arrive in either order')
+  t.equal(sessions.liveness('a')?.heardMs, 1_040, 'heartbeats on two paths may arrive in either order')
 })

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { LevelStorage } from '../../../lib/base/storage/index.js'
 import { systemClock as clock, systemRandom as random } from '../../../lib/base/system.js'
-import { openReplica, type Replica, type ReplicaOptions } from '../../../lib/control/manager/replica/replica.js'
+import { openReplica, type ReplicaOptions, type StoreReplica } from '../../../lib/control/manager/replica/replica.js'
 import { makeSealKey } from '../../../lib/protocol/security/index.js'
 import { snapshotChunks } from '../../../lib/protocol/store/index.js'
 import type { Tables } from '../../../lib/protocol/store/tables.js'
@@ -18,7 +18,7 @@ import { aTask } from '../../runtime/agent/fakes.js'
 const pageBytes = 4096
 const dataKey = makeSealKey()
 
-interface Opened extends Replica {
+interface Opened extends StoreReplica {
   readonly storage: LevelStorage
   readonly tasks: TaskDb
   readonly rows: readonly TaskRow[]
@@ -51,7 +51,7 @@ async function close({ raft, store, storage }: Opened): Promise<void> {
   await storage.close()
 }
 
-function bytesOf({ store }: Replica): string {
+function bytesOf({ store }: StoreReplica): string {
   return Buffer.concat([...snapshotChunks(store.view() as Tables)]).toString('base64')
 }
 

@@ -1,7 +1,7 @@
 import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
 import { checkDiallable, checkOthersLinked } from '../../../lib/control/manager/dials/guards.js'
-import { Survey, type SurveyDeps } from '../../../lib/control/manager/dials/survey.js'
+import { DialSurvey, type SurveyDeps } from '../../../lib/control/manager/dials/survey.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { failureTolerance, type Pair } from '../../../lib/model/nodes/dials.js'
 import type { Node } from '../../../lib/model/nodes/node.js'
@@ -40,7 +40,7 @@ function surveyOf(size: number) {
     reported.set(node, own)
     return targets.map(({ id }) => (closed.has(id) || frozen.has(id) ? { fault: 'no answer' } : {}))
   }
-  const survey = new Survey({
+  const survey = new DialSurvey({
     node: 'n0',
     clock,
     requestDial,

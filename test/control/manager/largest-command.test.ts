@@ -1,7 +1,7 @@
 /** Sends the largest allowed command through the store, encryption, the disk log, replication and a restart. */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
-import { SealedMachine } from '../../../lib/control/manager/replica/sealed-machine.js'
+import { EncryptedMachine } from '../../../lib/control/manager/replica/encrypted-machine.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { Outcome } from '../../../lib/model/command.js'
 import { LogSealing, makeSealKey, RecordSealer, sealedExtraBytes } from '../../../lib/protocol/security/index.js'
@@ -26,7 +26,7 @@ async function start(cluster: Cluster, id: number, founding?: 'founding'): Promi
     propose: async (command, o) => (await late.raft?.propose(log.seal(command), o)) as Outcome,
   })
   const { runner } = await cluster.start(id, {
-    stateMachine: new SealedMachine(store, log, new RecordSealer('snapshots', sealing)),
+    stateMachine: new EncryptedMachine(store, log, new RecordSealer('snapshots', sealing)),
     maxEntryBytes: commandBytesMax + sealedExtraBytes,
     ...(founding && { bootstrap: voters(...ids) }),
   })

@@ -2,12 +2,12 @@
 import { isSkeinError } from '../../../lib/base/errors.js'
 import {
   isAway,
+  type NodeSilence,
   type Planner,
   planEnforcement,
   planReaping,
   planRebalances,
   planServices,
-  type Silence,
 } from '../../../lib/control/orchestrator/index.js'
 import { defaultClusterSettings } from '../../../lib/model/cluster.js'
 import type { Node } from '../../../lib/model/nodes/node.js'
@@ -45,7 +45,7 @@ export class BenchCluster {
   #wallOffsetMs = 1_000_000
   readonly #time = new LeaderTime({ now: () => this.#monotonicMs, wallMs: () => this.#monotonicMs + this.#wallOffsetMs })
   /** How long the leader has not answered a node. */
-  silence: Silence = () => 0
+  silence: NodeSilence = () => 0
   readonly #services: Planner = (view, nowMs) => planServices(view, nowMs, this.silence)
   readonly #reaping: Planner = (view, nowMs) => planReaping(view, nowMs, this.silence)
   #index = 0

@@ -7,7 +7,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import type { Clock } from '../../../lib/base/clock.js'
 import { momentOf } from '../../../lib/base/moment.js'
-import { Contacts } from '../../../lib/control/dispatcher/contacts.js'
+import { NodeContacts } from '../../../lib/control/dispatcher/contacts.js'
 import { LeaderConfirmation } from '../../../lib/control/dispatcher/leader-confirmation.js'
 import { fencedAfterMs } from '../../../lib/control/orchestrator/index.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
@@ -61,7 +61,7 @@ interface Scenario {
 }
 
 interface Leader {
-  readonly contacts: Contacts
+  readonly contacts: NodeContacts
   readonly confirmation: LeaderConfirmation
   readonly sessions: Set<string>
 }
@@ -117,7 +117,7 @@ async function simulate({ afterMs, graceMs, workerRate, leaders, phases }: Scena
           clock.after(roundMs, () => (isLast ? resolve() : reject(new Error('another leads'))))
         }),
     })
-    led.push({ contacts: new Contacts(its), confirmation, sessions: new Set() })
+    led.push({ contacts: new NodeContacts(its), confirmation, sessions: new Set() })
     confirmation.begin(1_000)
   }
   const arrive = (action: 'open' | 'beat', { before, backMs, passes }: Phase, sent: ReturnType<typeof momentOf>): void => {

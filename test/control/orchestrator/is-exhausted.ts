@@ -1,8 +1,8 @@
-import { exhausted } from '../../../lib/control/orchestrator/slot-end.js'
+import { exhaustedTask } from '../../../lib/control/orchestrator/slot-end.js'
 import { isTerminal, type Task } from '../../../lib/model/tasks/task.js'
 import type { View } from '../../../lib/protocol/store/view.js'
 
 /** True for the failing task of an exhausted slot. */
 export function isExhausted(view: View, task: Task): boolean {
-  return isTerminal(task.observed) && exhausted(view, task.service, task.slot)?.handle === task.handle
+  return isTerminal(task.observed) && exhaustedTask(view, task.service, task.slot)?.handle === task.handle
 }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { exhausted, newTry, slotEnd } from '../../../lib/control/orchestrator/index.js'
+import { exhaustedTask, newTry, slotEnd } from '../../../lib/control/orchestrator/index.js'
 import type { RestartPolicy } from '../../../lib/model/spec/service.js'
 import { BenchCluster } from './bench-cluster.js'
 
@@ -24,7 +24,7 @@ t.test('a new try restarts exhausted slots, keeps running tasks, and resets the 
   const { cluster: c, web } = cluster({ attemptsMax: 1, delayMs: 1_000 }, 2)
   fail(c, web)
   fail(c, web)
-  t.match(exhausted(c.tables, web, 1), { generation: 2 })
+  t.match(exhaustedTask(c.tables, web, 1), { generation: 2 })
   fail(c, web, 2)
   t.same(picture(c, web), ['2.2 running'])
 
@@ -37,7 +37,7 @@ t.test('a new try restarts exhausted slots, keeps running tasks, and resets the 
 
   for (const slot of [1, 2]) {
     fail(c, web, slot)
-    t.equal(exhausted(c.tables, web, slot), undefined, 'one restart again')
+    t.equal(exhaustedTask(c.tables, web, slot), undefined, 'one restart again')
     fail(c, web, slot)
     t.match(slotEnd(c.tables, web, slot), { kind: 'exhausted', reason: '1 of 1 restarts used up' })
   }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { exhausted, slotEnd } from '../../../lib/control/orchestrator/index.js'
+import { exhaustedTask, slotEnd } from '../../../lib/control/orchestrator/index.js'
 import type { RestartPolicy } from '../../../lib/model/spec/service.js'
 import type { Task, TaskState } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
@@ -138,12 +138,12 @@ t.test('attempts are counted from the retained tasks, and the end is clear', asy
   for (let attempt = 1; attempt <= 2; attempt++) {
     endAndRestart(cluster, web, 'failed')
     t.equal(newest(cluster, web).observed, 'running', `restart ${attempt}`)
-    t.equal(exhausted(cluster.tables, web, 1), undefined)
+    t.equal(exhaustedTask(cluster.tables, web, 1), undefined)
   }
   endAndRestart(cluster, web, 'failed')
   t.same(cluster.picture(web), ['1.1 shutdown failed', '1.2 shutdown failed', '1.3 shutdown failed'])
   t.match(slotEnd(cluster.tables, web, 1), { kind: 'exhausted', reason: '2 of 2 restarts used up' })
-  t.equal(exhausted(cluster.tables, web, 1)?.generation, 3)
+  t.equal(exhaustedTask(cluster.tables, web, 1)?.generation, 3)
   t.same(
     cluster.tasks(web).map((task) => isExhausted(cluster.tables, task)),
     [false, false, true],
@@ -158,7 +158,7 @@ t.test('attempts are counted although the history is shorter', async (t) => {
     t.equal(newest(cluster, web).observed, 'running', `restart ${attempt}`)
   }
   endAndRestart(cluster, web, 'failed')
-  t.equal(exhausted(cluster.tables, web, 1)?.generation, 8)
+  t.equal(exhaustedTask(cluster.tables, web, 1)?.generation, 8)
 })
 
 t.test('with a window only recent attempts count', async (t) => {
@@ -167,7 +167,7 @@ t.test('with a window only recent attempts count', async (t) => {
   endAndRestart(cluster, web, 'failed', 1_000)
   t.equal(newest(cluster, web).observed, 'running', 'the first failure was out of the window')
   endAndRestart(cluster, web, 'failed', 1_000)
-  t.equal(exhausted(cluster.tables, web, 1)?.generation, 3)
+  t.equal(exhaustedTask(cluster.tables, web, 1)?.generation, 3)
   cluster.nowMs += 3_600_000
   t.same(cluster.pass(), [], 'and time alone does not revive it')
 })
@@ -250,7 +250,7 @@ t.test('a replacement rejected while it prepares is an attempt like any other', 
   cluster.plan()
   cluster.observe(newest(cluster, web), 'rejected', 'no such command')
   cluster.plan()
-  t.match(exhausted(cluster.tables, web, 1), { generation: 2, message: 'no such command' })
+  t.match(exhaustedTask(cluster.tables, web, 1), { generation: 2, message: 'no such command' })
 })
 
 t.test('a predecessor that does not stop is waited for a minute, or its stop grace if that is longer', async (t) => {
@@ -278,7 +278,7 @@ t.test('an exhausted slot is tried again when the spec changes', async (t) => {
   const { cluster, web } = running({ attemptsMax: 1 })
   endAndRestart(cluster, web, 'failed')
   endAndRestart(cluster, web, 'failed')
-  t.ok(exhausted(cluster.tables, web, 1))
+  t.ok(exhaustedTask(cluster.tables, web, 1))
   cluster.update(web, { restart: { attemptsMax: 1 }, task: { command: ['fixed'] } })
   cluster.settle()
   t.match(newest(cluster, web), { observed: 'running', specVersion: 2 })

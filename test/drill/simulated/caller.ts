@@ -5,7 +5,7 @@ import { makeId } from '../../../lib/base/ids.js'
 import { pick, type Random } from '../../../lib/base/random.js'
 import { releaseLevel } from '../../../lib/base/version.js'
 import { LinkCaller } from '../../../lib/control/client/connection/link-caller.js'
-import { ManagerChoice } from '../../../lib/control/client/connection/manager-choice.js'
+import { ManagerSelector } from '../../../lib/control/client/connection/manager-selector.js'
 import type { Link as RealLink } from '../../../lib/overlay/transport/index.js'
 import type { ControlCaller, StreamMethod, UnaryMethod } from '../../../lib/protocol/contract/control.js'
 import type { ControlEnvelope } from '../../../lib/protocol/contract/envelope.js'
@@ -26,7 +26,7 @@ export function callerOver(own: PeerLinks, random: Random, stopping: AbortSignal
     return used
   }
   const others = (than: RealLink) => links().flatMap((link) => (link === than ? [] : { address: link.identity.node, link }))
-  const caller = new LinkCaller({ clock: own.clock, random, stopping, choice: new ManagerChoice({ any, others, dial: any }) })
+  const caller = new LinkCaller({ clock: own.clock, random, stopping, choice: new ManagerSelector({ any, others, dial: any }) })
   const ids = new Map<string, string>()
   const seeded = (id: string): string => ids.get(id) ?? (ids.set(id, makeId(random)).get(id) as string)
   return {

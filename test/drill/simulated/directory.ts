@@ -3,13 +3,13 @@ import type { Clock } from '../../../lib/base/clock.js'
 import { pause } from '../../../lib/base/pause.js'
 import { diskFull } from '../../../lib/base/storage/disk-full.js'
 import { MemoryStorage, type Storage } from '../../../lib/base/storage/index.js'
-import type { Founding, ManagerOptions } from '../../../lib/control/manager/index.js'
+import type { FoundingRecords, ManagerOptions } from '../../../lib/control/manager/index.js'
 import { MemoryFiles, type WalFile, type WalFiles } from '../../../lib/raft/wal/index.js'
 
 export const raftDir = '/raft'
 
 export type Identity = Pick<ManagerOptions, 'node' | 'cluster' | 'raftId' | 'dataKey' | 'managers'> & {
-  readonly founding?: Founding
+  readonly founding?: FoundingRecords
 }
 
 export class Directory {

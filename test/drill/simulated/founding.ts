@@ -3,7 +3,7 @@
 import { makeId } from '../../../lib/base/ids.js'
 import { seededRandom, shuffle } from '../../../lib/base/random.js'
 import { writeFirstLog } from '../../../lib/control/manager/index.js'
-import { BackupReader, FoundedTables, headBytes, readHead } from '../../../lib/features/backup/index.js'
+import { BackupReader, headBytes, RestoredTables, readHead } from '../../../lib/features/backup/index.js'
 import { type PlannedFounder, planFounder } from '../../../lib/peer/offline/founder-dir.js'
 import { issueFrom, lifetimes, parseJoinString } from '../../../lib/protocol/security/index.js'
 import { bindingBytes, provePossession } from '../../../lib/protocol/security/possession.js'
@@ -61,7 +61,10 @@ export async function restore({ time }: Site, { name }: Host, backup: Uint8Array
   const { cluster, dataKey, node } = keys
   const line = backup.subarray(0, headBytes)
   const founder = { ...keys, node: { ...node, name }, nowMs: time.clock.wallMs(), random: time.random }
-  const [tables, reader] = [new FoundedTables(readHead(line, 'backup'), founder), new BackupReader(backupKey.key, line, 'backup')]
+  const [tables, reader] = [
+    new RestoredTables(readHead(line, 'backup'), founder),
+    new BackupReader(backupKey.key, line, 'backup'),
+  ]
   for (const row of reader.push(backup.subarray(headBytes))) tables.take(row)
   reader.finish()
   const { id, raftId } = node

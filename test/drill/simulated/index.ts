@@ -1,5 +1,5 @@
 /** The drill in a simulated cluster: plays a year of steps in virtual time, and shrinks a year that breaks a promise. */
-import { limited } from '../../../lib/base/async/limited.js'
+import { limitConcurrency } from '../../../lib/base/async/limit-concurrency.js'
 import type { DrillException } from '../exceptions.js'
 import type { Step } from '../steps.js'
 import { drawYear } from '../year.js'
@@ -24,7 +24,7 @@ export interface Played {
 }
 
 /** Virtual time moves only while the process has nothing else to do, so years cannot overlap. */
-const serially = limited(1)
+const serially = limitConcurrency(1)
 
 /** The same seed and steps give the same story. Without `steps`, the seed draws them. */
 export function simulate({ seed, steps = yearOf(seed) }: { seed: number; steps?: readonly Step[] }): Promise<Played> {

@@ -1,19 +1,19 @@
 /** A pretended failure detector. It knows the truth, and reports it with SWIM's delays. */
 import type { Clock } from '../../../lib/base/clock.js'
-import type { Membership } from '../../../lib/control/dispatcher/index.js'
-import type { Member } from '../../../lib/control/dispatcher/node-liveness.js'
+import type { MembershipView } from '../../../lib/control/dispatcher/index.js'
+import type { MemberLiveness } from '../../../lib/control/dispatcher/node-liveness.js'
 import type { Network, Socket } from './network.js'
 import type { Time } from './time.js'
 
 interface Watched {
   readonly host: string
-  member: Member
+  member: MemberLiveness
   cancels: (() => void)[]
 }
 
 type Process = { readonly hasLeft: boolean } | undefined
 
-export class PretendedMembership<Far extends Process> implements Membership {
+export class PretendedMembership<Far extends Process> implements MembershipView {
   readonly #time: Time
   readonly #network: Network<Far>
   readonly #clock: Clock
@@ -28,7 +28,7 @@ export class PretendedMembership<Far extends Process> implements Membership {
     this.#host = host
   }
 
-  member(node: string): Member | undefined {
+  member(node: string): MemberLiveness | undefined {
     const watched = this.#watched.get(node)
     return watched?.isHeard ? { ...watched.member, heardMs: this.#clock.now() } : watched?.member
   }
@@ -64,7 +64,7 @@ export class PretendedMembership<Far extends Process> implements Membership {
     }
   }
 
-  #report(watched: Watched, state: Member['state'], afterMs: number): () => void {
+  #report(watched: Watched, state: MemberLiveness['state'], afterMs: number): () => void {
     return this.#clock.after(afterMs, () => {
       const accusers = Math.max(1, [...this.#watched.values()].filter(({ isHeard }) => isHeard).length)
       const isRefused = this.#network.dial(this.#host, watched.host) === 'refused'

@@ -1,6 +1,6 @@
 /** The pretended network: cables, and one link between any two processes that can reach each other. */
 import type { Clock } from '../../../lib/base/clock.js'
-import type { DialResult } from '../../../lib/control/dispatcher/confirmations.js'
+import type { DialResult } from '../../../lib/control/dispatcher/exit-probes.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'
 import type { NodeLoad } from '../../../lib/protocol/contract/nodes.js'
 import { Link, type SimLinkDeps } from './link.js'

@@ -5,7 +5,7 @@ import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import type { ManagerOptions } from '../../../lib/control/manager/index.js'
-import type { ManagerSupplies } from '../../../lib/features/manager-list.js'
+import type { ManagerFeatureDeps } from '../../../lib/features/manager-list.js'
 import type { LinkEvent, LinkPool } from '../../../lib/overlay/transport/index.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'
 import { type DialRequest, type DialResponse, dialMs } from '../../../lib/protocol/contract/peers/dials.js'
@@ -93,7 +93,7 @@ export class PeerLinks implements Socket<Far> {
       },
       acme: undefined,
       machines: { get: nothing, named: async () => undefined },
-    } satisfies Partial<ManagerOptions & ManagerSupplies>
+    } satisfies Partial<ManagerOptions & ManagerFeatureDeps>
   }
 
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */

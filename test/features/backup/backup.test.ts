@@ -7,9 +7,9 @@ import { releaseLevel } from '../../../lib/base/version.js'
 import {
   BackupReader,
   backupBytes,
-  FoundedTables,
-  type Founder,
   headBytes,
+  RestoredTables,
+  type RestoringManager,
   readHead,
 } from '../../../lib/features/backup/index.js'
 import { unknownNode } from '../../../lib/model/legacy-text/markers.js'
@@ -28,7 +28,7 @@ const key = { salt: new Uint8Array(16).fill(7), key: makeSealKey() }
 const marked = (data: Uint8Array): Uint8Array => Buffer.concat([Buffer.from('sealed anew '), data])
 const certificate = { key: 'key', root: 'root', notAfterMs: nowMs + 1 }
 
-function founder(): Founder {
+function founder(): RestoringManager {
   const node = { id: 'founder00001', name: 'founder', raftId: 9, certificate }
   const cluster = { cluster: 'newcluster01', access: someAccess }
   return { ...cluster, node, sealSecret: (_, data) => marked(data), nowMs: nowMs + 60_000, random: seededRandom(1) }
@@ -44,7 +44,7 @@ function bytesOf(tables: Tables, level = releaseLevel): Buffer {
 
 function restored(file: Uint8Array, { cutBytes = file.length, with: opens = key.key } = {}): Tables {
   const head = file.subarray(0, headBytes)
-  const tables = new FoundedTables(readHead(head, 'a.backup'), founder())
+  const tables = new RestoredTables(readHead(head, 'a.backup'), founder())
   const reader = new BackupReader(opens, head, 'a.backup')
   for (let at = headBytes; at < file.length; at += cutBytes)
     for (const row of reader.push(file.subarray(at, at + cutBytes))) tables.take(row)

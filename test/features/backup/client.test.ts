@@ -1,6 +1,6 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
-import { backup } from '../../../lib/features/backup/client.js'
+import { downloadBackup } from '../../../lib/features/backup/client.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
 
 const piece = Uint8Array.of(1)
@@ -22,7 +22,7 @@ function callerOf(...streams: readonly (readonly (Uint8Array | Error)[])[]): Con
 
 async function read(caller: ControlCaller): Promise<number> {
   let count = 0
-  for await (const _ of backup(caller, { passphrase: 'horse' })) count++
+  for await (const _ of downloadBackup(caller, { passphrase: 'horse' })) count++
   return count
 }
 

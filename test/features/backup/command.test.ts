@@ -2,14 +2,14 @@ import { Readable } from 'node:stream'
 import { buffer, text } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
-import { type Directory, restoredArchive, storedArchive, storedFile } from '../../../lib/features/backup/command-archive.js'
+import { restoredArchive, storedArchive, storedFile, type VolumeDirectory } from '../../../lib/features/backup/command-archive.js'
 import { atMost, commandOutput } from '../../../lib/features/backup/leader/command-output.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { TaskResponse } from '../../../lib/protocol/contract/peers/task-access.js'
 import { archiveEnd, headerOf, paddingOf } from '../../../lib/runtime/files/tar.js'
 import { readTar } from '../../../lib/runtime/files/tar-reader.js'
 
-const top: Directory = { path: '', holds: 'files', mode: 0o750, uid: 70, gid: 70 }
+const top: VolumeDirectory = { path: '', holds: 'files', mode: 0o750, uid: 70, gid: 70 }
 const plain = { mode: 0o600, sizeBytes: 0, modifiedMs: 0 }
 const file = (path: string) => [headerOf({ ...plain, path, type: 'file', sizeBytes: 4 }), Buffer.from('rows'), paddingOf(4)]
 const ownTop = headerOf({ ...plain, path: './', type: 'directory' })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { pause } from '../../../lib/base/pause.js'
-import { Engines } from '../../../lib/control/manager/engines/engines.js'
+import { NodeEngines } from '../../../lib/control/manager/engines/engines.js'
 import { findImagePin } from '../../../lib/features/images/pin-image.js'
 import { VirtualClock } from '../../control/orchestrator/virtual-clock.js'
 import { clusterOfThree } from '../../scheduler/data-cluster.js'
@@ -18,7 +18,7 @@ for (const [title, delaysMs, questions] of [
     const [{ cluster }, clock] = [clusterOfThree(9), new VirtualClock()]
     const view = () => cluster.tables
     let requests = 0
-    const engines = new Engines(view, clock, async (_node, { method }) => {
+    const engines = new NodeEngines(view, clock, async (_node, { method }) => {
       if (method === 'findImage') return {}
       await pause(clock, delaysMs[requests++] ?? 0)
       return { type: 'found', digest }

@@ -4,8 +4,8 @@ import fc from 'fast-check'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import { type Copy, OwnMachines } from '../../../lib/features/machines/index.js'
-import { chunksOf, PieceWriter, pieceBytes } from '../../../lib/features/machines/pieces.js'
+import { type MachineCopy, OwnMachines } from '../../../lib/features/machines/index.js'
+import { CheckpointPieceWriter, chunksOf, pieceBytes } from '../../../lib/features/machines/pieces.js'
 import { snapshotSilenceMs } from '../../../lib/features/machines/snapshots.js'
 import type { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { brokenInvariants, Store, type Tables } from '../../../lib/protocol/store/index.js'
@@ -20,7 +20,7 @@ function host(store: Store, clock: ManualClock, machine = new Ledger()) {
   const own = new OwnMachines({ clock, logger: silentLogger, isManager: () => true })
   own.add(name, machine)
   const attach = (store: Store) => own.attach({ store, confirm: async () => undefined })
-  const copy = own.get(name) as Copy
+  const copy = own.get(name) as MachineCopy
   return { machine, copy, attach, detach: attach(store), current: () => copy.at(copy.lastIndex, () => machine.balances, wait) }
 }
 
@@ -89,7 +89,7 @@ t.test('every copy applies each command once, whatever happens to its tables', a
 
 t.test('chunks keep their boundaries across pieces', async (t) => {
   for (const sizes of [[0], [0, 0, 1], [pieceBytes - 4], [pieceBytes - 6, 3, 0], [1, 2 * pieceBytes + 1, 0]]) {
-    const [writer, chunks] = [new PieceWriter(), sizes.map((size, at) => Buffer.alloc(size, at + 1))]
+    const [writer, chunks] = [new CheckpointPieceWriter(), sizes.map((size, at) => Buffer.alloc(size, at + 1))]
     for (const chunk of chunks) writer.add(chunk)
     t.doesNotThrow(() => deepStrictEqual([...chunksOf(writer.finish())], chunks))
   }

@@ -1,8 +1,8 @@
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
-import { Digests } from '../../../lib/features/machines/digests.js'
+import { MachineDigests } from '../../../lib/features/machines/digests.js'
 import { copyPlain, decodePlain, encodePlain } from '../../../lib/features/machines/plain-data.js'
-import { machineResponseOf, Results, resultOf } from '../../../lib/features/machines/results.js'
+import { MachineResults, machineResponseOf, resultOf } from '../../../lib/features/machines/results.js'
 
 t.test('plain data travels unchanged, within its estimated size', async (t) => {
   const values = [
@@ -69,13 +69,13 @@ t.test('a promise or any thrown value becomes a failure', async (t) => {
 })
 
 t.test('only the newest results are kept, and fewer are saved', async (t) => {
-  const results = new Results()
+  const results = new MachineResults()
   for (let index = 1; index <= 33_000; index++)
     results.add(
       index,
       resultOf('apply', () => index),
     )
-  const loaded = Results.load(results.save())
+  const loaded = MachineResults.load(results.save())
   t.match([results.get(232), results.get(233)], [undefined, { value: 233 }])
   t.match([loaded.get(233), loaded.get(33_000)], [undefined, { value: 33_000 }])
   t.match(machineResponseOf(loaded.get(233)), { type: 'missing', words: /applied once/ })
@@ -84,11 +84,11 @@ t.test('only the newest results are kept, and fewer are saved', async (t) => {
 t.test('a long text keeps its byte order mark in queries, answers and checkpoints', async (t) => {
   const text = `\uFEFF${'x'.repeat(100)}`
   const result = resultOf('apply', () => text)
-  const [results, digests] = [new Results(), new Digests(0)]
+  const [results, digests] = [new MachineResults(), new MachineDigests(0)]
   results.add(1, result)
   digests.add(1, result)
   t.equal(decodePlain(encodePlain(text)), text)
   t.ok(encodePlain(text).length <= result.sizeBytes)
-  t.same(Results.load(Results.load(results.save()).save()).get(1), result)
+  t.same(MachineResults.load(MachineResults.load(results.save()).save()).get(1), result)
   t.equal(digests.between(0, 1), 2543556684, 'managers of 0.5.0 compute this digest too')
 })

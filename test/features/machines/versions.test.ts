@@ -1,13 +1,18 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { Digests } from '../../../lib/features/machines/digests.js'
-import { type Candidate, type Choice, chooseForCommand, chooseUpgrade } from '../../../lib/features/machines/hub/choose-copy.js'
+import { MachineDigests } from '../../../lib/features/machines/digests.js'
+import {
+  type CopyCandidate,
+  type CopyChoice,
+  chooseForCommand,
+  chooseUpgrade,
+} from '../../../lib/features/machines/hub/choose-copy.js'
 import { resultOf } from '../../../lib/features/machines/results.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { found, node, openHarness } from '../../protocol/store/harness.js'
 
 /** Each copy is its version and the first letter of its state, or `c` for closing. Nodes are named by their position. */
-function copiesOf(text: string): readonly Candidate[] {
+function copiesOf(text: string): readonly CopyCandidate[] {
   const states = { w: 'working', c: 'working', r: 'restoring', b: 'waiting', s: 'stopped' } as const
   return text.split(' ').map(([version, letter], at) => ({
     node: `n${at}`,
@@ -21,7 +26,7 @@ function recordOf(version: number, checkpoint: number, tailCommands: number) {
   return { version, tailCommands, checkpoint: { id: 'c', index: 1, pieces: 1, sizeBytes: 1, version: checkpoint } }
 }
 
-const describe = (choice: Choice | undefined): string =>
+const describe = (choice: CopyChoice | undefined): string =>
   Object.values(choice ?? {})
     .join(' ')
     .trim()
@@ -52,7 +57,7 @@ t.test('digests agree wherever two copies began, and differ if one result does',
   const results = fc.array(fc.oneof(fc.integer(), fc.string()), { minLength: 3, maxLength: 30 })
   const property = fc.property(results, fc.nat(), fc.nat(), (values, a, b) => {
     const [from, changed] = [a % values.length, b % values.length]
-    const [full, late, other] = [new Digests(0), new Digests(3 * from), new Digests(0)]
+    const [full, late, other] = [new MachineDigests(0), new MachineDigests(3 * from), new MachineDigests(0)]
     for (const [at, value] of values.entries()) {
       const [index, result] = [3 * (at + 1), resultOf('apply', () => value)]
       full.add(index, result)

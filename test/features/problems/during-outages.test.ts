@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { problemsForHealth } from '../../../lib/features/problems/doctor/outages.js'
-import { post, webhookTimeoutMs } from '../../../lib/features/problems/webhook/post.js'
+import { postWebhook, webhookTimeoutMs } from '../../../lib/features/problems/webhook/post.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 
 t.test("an alert is delivered while the system's lookup hangs", async (t) => {
@@ -19,7 +19,7 @@ t.test("an alert is delivered while the system's lookup hangs", async (t) => {
     lookup: () => setImmediate(() => clock.advance(webhookTimeoutMs - 1)),
     resolve4: (_: string, callback: (error: null, addresses: string[]) => void) => callback(null, ['127.0.0.1']),
   })
-  t.equal(await post({ url: `http://chat.test:${(server.address() as AddressInfo).port}/` }, '{}', clock), undefined)
+  t.equal(await postWebhook({ url: `http://chat.test:${(server.address() as AddressInfo).port}/` }, '{}', clock), undefined)
 })
 
 t.test('a health check does not pass without the problem list', async (t) => {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
-import { type Audience, dated, listFor } from '../../../lib/features/problems/list.js'
+import { dateProblems, listFor, type ProblemVisibility } from '../../../lib/features/problems/list.js'
 import type { Run } from '../../../lib/model/apps/lease.js'
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import { type BenchCluster, specOf } from '../../control/orchestrator/bench-cluster.js'
@@ -12,9 +12,9 @@ import { findAll, problemContextOf } from './problem-context.js'
 function listOf(
   cluster: BenchCluster,
   more?: Partial<ProblemContext>,
-  audience: Audience = { seesCluster: true },
+  audience: ProblemVisibility = { seesCluster: true },
 ): readonly Problem[] {
-  return listFor(dated(findAll(problemContextOf(cluster, more)), new Map(), cluster.nowMs).problems, audience)
+  return listFor(dateProblems(findAll(problemContextOf(cluster, more)), new Map(), cluster.nowMs).problems, audience)
 }
 
 const titlesOf = (...args: Parameters<typeof listOf>) => listOf(...args).map(({ severity, title }) => `${severity}: ${title}`)
@@ -42,7 +42,7 @@ t.test('a crash loop is one entry with one id and one beginning, also in the mom
   let before: ReadonlyMap<string, number> = new Map()
   const seen = new Set<string>()
   for (let step = 0; step < 400; step++) {
-    const { problems, sinceMs } = dated(findAll(problemContextOf(sim.run(1_000))), before, sim.nowMs)
+    const { problems, sinceMs } = dateProblems(findAll(problemContextOf(sim.run(1_000))), before, sim.nowMs)
     before = sinceMs
     seen.add(JSON.stringify(listFor(problems, { seesCluster: true }).map(({ id, severity, since }) => [id, severity, since])))
   }
@@ -141,8 +141,8 @@ t.test('a failed rollout holds its failing tasks, and an old rollback hides noth
 t.test('a service that waits for a failing dependency is part of that entry', async (t) => {
   const sim = web(1, 'missing')
   const id = sim.service('front', { dependsOn: ['web'] })
-  const { sinceMs } = dated(findAll(problemContextOf(sim)), new Map(), sim.nowMs)
-  const { problems } = dated(findAll(problemContextOf(sim.run(5_000))), sinceMs, sim.nowMs)
+  const { sinceMs } = dateProblems(findAll(problemContextOf(sim)), new Map(), sim.nowMs)
+  const { problems } = dateProblems(findAll(problemContextOf(sim.run(5_000))), sinceMs, sim.nowMs)
   t.same(
     listFor(problems, { seesCluster: true }).map(({ service, affects }) => [service, affects]),
     [[sim.id, [id]]],

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { json } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { MemoryStorage } from '../../../lib/base/storage/index.js'
-import { Reporter, type ReporterDeps } from '../../../lib/features/problems/webhook/reporter.js'
+import { type ReporterDeps, WebhookReporter } from '../../../lib/features/problems/webhook/reporter.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { AlarmState } from '../../../lib/protocol/contract/insight/problems.js'
 
@@ -29,7 +29,7 @@ async function managers(t: Test) {
   }).listen(0, '127.0.0.1')
   await once(server, 'listening')
   t.teardown(() => server.close().closeAllConnections())
-  const [clock, { signal }, reporters] = [new ManualClock(), new AbortController(), new Map<string, Reporter>()]
+  const [clock, { signal }, reporters] = [new ManualClock(), new AbortController(), new Map<string, WebhookReporter>()]
   const collector = {
     isLed: false,
     regainedAtMs: 0,
@@ -55,7 +55,7 @@ async function managers(t: Test) {
       alarmsOfOthers: async () => new Map(alive.filter((other) => other !== node).map((other) => [other, stateOf(other)])),
       sent() {},
     }
-    reporters.set(node, await Reporter.open(deps, 'receiver'))
+    reporters.set(node, await WebhookReporter.open(deps, 'receiver'))
   }
   /** A minute in which the named managers live. With three or more, the last one leads. Resolves with the new events. */
   return async (names: string): Promise<string> => {

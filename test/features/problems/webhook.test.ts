@@ -7,11 +7,11 @@ import fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { MemoryStorage } from '../../../lib/base/storage/index.js'
-import { Announcer } from '../../../lib/features/problems/webhook/announcer.js'
+import { WebhookAnnouncer } from '../../../lib/features/problems/webhook/announcer.js'
 import { noticeOf } from '../../../lib/features/problems/webhook/episodes.js'
 import { LocalNotices } from '../../../lib/features/problems/webhook/local-notices.js'
 import { messageOfChanges } from '../../../lib/features/problems/webhook/message.js'
-import { post, webhookTimeoutMs } from '../../../lib/features/problems/webhook/post.js'
+import { postWebhook, webhookTimeoutMs } from '../../../lib/features/problems/webhook/post.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { Notice } from '../../../lib/model/problem.js'
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
@@ -46,10 +46,10 @@ class Scene {
     }
   }
 
-  #elected(): Announcer {
-    return new Announcer({
+  #elected(): WebhookAnnouncer {
+    return new WebhookAnnouncer({
       clock: this.#clock,
-      book: {
+      noticeStore: {
         notices: () => [...this.#notices.values()],
         record: async (began, ended) => {
           if (!this.isStoreUp) throw new Error('no quorum')
@@ -212,7 +212,7 @@ t.test('a message is signed, and a failure has a reason without the URL', async 
     else
       response.writeHead(headers['x-skein-signature'] === signature && headers.authorization === 'Basic dTpw' ? 204 : 401).end()
   })
-  const send = (url: string) => post({ url: `http://${url}`, secret: 's' }, '{"text":"ü"}', clock)
+  const send = (url: string) => postWebhook({ url: `http://${url}`, secret: 's' }, '{"text":"ü"}', clock)
   t.equal(await send(`u:p@${host}/`), undefined)
   t.equal(await send(`${host}/`), 'the receiver responded with 401')
   t.equal(await send(`${host}/moved`), 'the receiver responded with 302')

@@ -159,7 +159,7 @@ t.test('a blocked worker keeps a longer lease for ten minutes, and is a problem 
   const { cluster, run } = await blocking('mn', 12_000)
   const { store } = cluster.harness
   const check = () => {
-    const hasBlockedWorker = (key: string) => cluster.leader.queues.followers.hasBlockedWorker(key)
+    const hasBlockedWorker = (key: string) => cluster.leader.queues.workers.hasBlockedWorker(key)
     const problems = findQueues({ view: store.view(), workersOf: () => 1, hasBlockedWorker } as never)
     const leases = [...store.view().leases.all()].filter(({ node }) => node === 'm')
     return [leases.map(({ ttlMs }) => ttlMs), Array.from(problems, ({ remedy }) => /thread: true/.test(remedy ?? ''))]
@@ -190,7 +190,7 @@ t.test('a job under a second lease shares the concurrency of its worker, which c
   await cluster.settle(queue.add(2, { id: 'before' }))
   await cluster.run(13_000)
   await cluster.settle(queue.addMany(['x', 'y'].map((id) => ({ id, data: 2 }))))
-  t.equal(cluster.leader.queues.followers.workersOf('q'), 1)
+  t.equal(cluster.leader.queues.workers.workersOf('q'), 1)
   await cluster.run(25_000)
   t.same([Object.fromEntries(leases), most], [{ before: 10_000, lost: 60_000, x: 10_000, y: 10_000 }, 2])
   t.equal((await cluster.settle(queue.status())).counts.completed, 4)

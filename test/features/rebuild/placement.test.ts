@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { waitsFor } from '../../../lib/control/orchestrator/waiting.js'
 import { savedBindings } from '../../../lib/features/backup/leader/plan.js'
-import { type Archive, type Machine, planRebuild } from '../../../lib/features/rebuild/placement.js'
+import { type BackupArchive, planRebuild, type RebuildHost } from '../../../lib/features/rebuild/placement.js'
 import { ownerNodesHint } from '../../../lib/features/volumes/transfers/data-hints.js'
 import { lostBinding } from '../../../lib/model/data/rebuild.js'
 import { overlaps } from '../../../lib/model/data/transfer.js'
@@ -12,11 +12,11 @@ import { BenchCluster, type NodeShape, type ServiceShape } from '../../control/o
 import { mounting } from '../../scheduler/data-cluster.js'
 
 interface Scene {
-  readonly nodes: Readonly<Record<string, NodeShape & Partial<Machine>>>
+  readonly nodes: Readonly<Record<string, NodeShape & Partial<RebuildHost>>>
   readonly services?: Readonly<Record<string, ServiceShape>>
   /** By binding, the old node. */
   readonly lost: Readonly<Record<string, string>>
-  readonly archives?: Readonly<Record<string, Partial<Archive> | null>>
+  readonly archives?: Readonly<Record<string, Partial<BackupArchive> | null>>
   readonly started?: readonly string[]
 }
 
@@ -30,7 +30,7 @@ function rebuilt({ nodes, services = {}, lost, archives: special = {}, started }
     record: { ...tables.cluster, rebuild: { run: 'r', nodes: [], ...(started && { started }) } },
   })
   for (const [name, from] of Object.entries(lost)) tables.write({ kind: 'volume', key: name, record: lostBinding(name, from) })
-  const machines = new Map<string, Machine>()
+  const machines = new Map<string, RebuildHost>()
   for (const [name, { found = [], freeBytes, ...shape }] of Object.entries(nodes))
     machines.set(cluster.node(name, { drivers: ['docker'], supports: 6, ...shape }), { found, freeBytes })
   for (const [name, shape] of Object.entries(services)) cluster.service(name, shape)

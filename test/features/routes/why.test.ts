@@ -1,16 +1,16 @@
 import t from 'tap'
 import { evaluateName, isAt } from '../../../lib/features/routes/name-step.js'
-import { type Attempt, withConnection } from '../../../lib/features/routes/why.js'
+import { type ConnectAttempt, withConnection } from '../../../lib/features/routes/why.js'
 import type { PathStep } from '../../../lib/protocol/contract/routes.js'
 
-async function resultOf(outcomes: readonly Attempt['outcome'][], name: PathStep['state'] = 'ok', task = 'has 1') {
+async function resultOf(outcomes: readonly ConnectAttempt['outcome'][], name: PathStep['state'] = 'ok', task = 'has 1') {
   const steps: PathStep[] = [
     { step: 'name', state: name, text: '' },
     { step: 'listening node', state: 'ok', text: '' },
     { step: 'route', state: 'ok', text: 'port 80 is published by service web' },
     { step: 'healthy task', state: 'ok', text: `service web ${task}` },
   ]
-  const attempt = async (address: string) => ({ address, outcome: address }) as Attempt
+  const attempt = async (address: string) => ({ address, outcome: address }) as ConnectAttempt
   const response = await withConnection({ url: '', steps }, outcomes, 80, attempt)
   return response.broken?.step ?? (response.steps[1]?.unknown ? 'unknown' : response.steps[1]?.state)
 }

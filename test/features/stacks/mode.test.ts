@@ -1,10 +1,10 @@
 import t from 'tap'
 import { loadStack, loadStackText, type Stack } from '../../../lib/features/stacks/compose/index.js'
 import { outlineStack } from '../../../lib/features/stacks/compose/load.js'
+import { bindsOf, type ModeContext, type SurveyedHost } from '../../../lib/features/stacks/mode/context.js'
 import { rejectStaleFolders, rejectSwitchedData } from '../../../lib/features/stacks/mode/hidden-data.js'
 import { durableRedirects, projectRedirects } from '../../../lib/features/stacks/mode/node-paths.js'
 import { differencesOf, inComposeMode, portsOf } from '../../../lib/features/stacks/mode/rules.js'
-import { bindsOf, type Host, type Site } from '../../../lib/features/stacks/mode/site.js'
 import { chooseMode, chooseStackHost } from '../../../lib/features/stacks/mode/stack-host.js'
 import { showPublishedPort } from '../../../lib/frontends/docker-api/service-spec/network-fields.js'
 import { copyNameOf, copyPathOf } from '../../../lib/model/data/files.js'
@@ -17,7 +17,7 @@ const readerOf = (text: string) => async (path: string) => Buffer.from(path.ends
 const load = (web: object, dir = '/srv/app', top = {}) =>
   loadStack(`${dir}/compose.yaml`, { stack: 'app', read: readerOf(textOf(web, top)) })
 
-function host(name: string, more: Partial<Host> = {}): Host {
+function host(name: string, more: Partial<SurveyedHost> = {}): SurveyedHost {
   const description = {
     hostname: name,
     os: 'linux',
@@ -41,14 +41,14 @@ function host(name: string, more: Partial<Host> = {}): Host {
   }
 }
 
-const siteOf = (more: Partial<Site> = {}): Site => ({
+const siteOf = (more: Partial<ModeContext> = {}): ModeContext => ({
   hosts: [host('h1'), host('h2', { isCaller: true })],
   running: [],
   volumes: [],
   ...more,
 })
 const composed = (stack: Stack, site = siteOf()) => inComposeMode(stack, site, chooseStackHost(stack, site, '/srv/app'))
-const specOf = async (web: object, site?: Site) => composed(await load(web), site).services[0] as ServiceSpec
+const specOf = async (web: object, site?: ModeContext) => composed(await load(web), site).services[0] as ServiceSpec
 const hidden = (message: RegExp) => ({ detail: { reason: 'data-would-be-hidden' }, message })
 
 t.test("a service gets Compose's defaults, and the same rules list its differences", async (t) => {
@@ -136,7 +136,7 @@ t.test('the mode comes from the option, the file or the running stack', async (t
 
 t.test('a stack stays with its node and its data', async (t) => {
   const stack = await load({ volumes: ['db:/db'] })
-  const hostIn = (site: Partial<Site>) => chooseStackHost(stack, siteOf(site), '/srv/app').host.name
+  const hostIn = (site: Partial<ModeContext>) => chooseStackHost(stack, siteOf(site), '/srv/app').host.name
   t.equal(hostIn({ hosts: [host('h1', { isCaller: true }), host('h2')], running: [await specOf({})] }), 'h2')
   t.equal(hostIn({ hosts: [host('h1'), host('h2', { tasks: 9, present: ['app_db'] })] }), 'h2')
   const volumes = [{ name: 'app_db', nodeName: 'h1' }]
@@ -189,7 +189,7 @@ t.test("another machine's paths never replace the node's, and new data avoids te
     ),
     ['/srv/app/data', '/srv/app/data/logs'],
   )
-  const moved = (site: Partial<Site>) => durableRedirects(stack, siteOf(site), undefined).map(({ to }) => to)
+  const moved = (site: Partial<ModeContext>) => durableRedirects(stack, siteOf(site), undefined).map(({ to }) => to)
   t.strictSame(moved({}), ['/var/lib/skein-data/app/data', '/var/lib/skein-data/app/data/logs'])
   t.strictSame(moved({ running: stack.services }), [])
   t.strictSame(moved({ volumes: [{ name: '/tmp/ci/data@app_web.1', nodeName: 'h1' }] }), [])

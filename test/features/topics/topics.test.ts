@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { topicsClient } from '../../../lib/features/topics/client.js'
-import { Relays, topicHandlers } from '../../../lib/features/topics/handlers.js'
+import { TopicRelays, topicHandlers } from '../../../lib/features/topics/handlers.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { backlogMax, messageBytesMax } from '../../../lib/model/apps/topic.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
@@ -14,8 +14,8 @@ function open({ isEarlierSubscriber = false } = {}) {
   const clock = new ManualClock()
   const leader = { term: 1, over: new AbortController(), isFailing: false }
   const store = { view: () => ({ cluster: { level: 8 }, nodes: () => [] }) } as never
-  const [deps, relays] = [{ store, clock, term: () => leader.over.signal }, [] as Relays[]]
-  const ready = async () => (relays[leader.term] ??= new Relays(deps, leader.term))
+  const [deps, relays] = [{ store, clock, term: () => leader.over.signal }, [] as TopicRelays[]]
+  const ready = async () => (relays[leader.term] ??= new TopicRelays(deps, leader.term))
   const handlers = topicHandlers(deps, { ready, page: async () => null })
   const call: (method: keyof typeof handlers, params: never, head: never) => Promise<unknown> = async (method, params, head) => {
     if (method === 'topics.send' && leader.isFailing) {

@@ -1,8 +1,8 @@
 import t from 'tap'
-import type { Engines } from '../../../lib/control/manager/engines/engines.js'
+import type { NodeEngines } from '../../../lib/control/manager/engines/engines.js'
 import { hasLostItsSlot } from '../../../lib/features/volumes/slots/volume-use.js'
 import { chooseCopies } from '../../../lib/features/volumes/transfers/adopt.js'
-import { type DataQuestion, evaluateData } from '../../../lib/features/volumes/transfers/data-decision.js'
+import { type DataQuery, evaluateData } from '../../../lib/features/volumes/transfers/data-decision.js'
 import { ownerNodesHint } from '../../../lib/features/volumes/transfers/data-hints.js'
 import { imageVolumeWarning } from '../../../lib/features/volumes/transfers/foresee.js'
 import { rebindOps } from '../../../lib/features/volumes/transfers/rebind.js'
@@ -24,9 +24,9 @@ const present = (more: Partial<DataInspection> = {}): DataInspection => ({
 const path = '/srv/data@db.1'
 
 function resultOf(
-  binding: Partial<DataQuestion['binding']>,
+  binding: Partial<DataQuery['binding']>,
   [here = missing, ...others]: readonly DataInspection[],
-  more: Partial<DataQuestion> = {},
+  more: Partial<DataQuery> = {},
 ): string {
   const copy = (inspection: DataInspection, index: number) => ({ node: `id${index}`, nodeName: `h${index}`, inspection })
   const decision = evaluateData({
@@ -42,7 +42,7 @@ function resultOf(
 }
 
 t.test('data that was used must be the same data', async (t) => {
-  const cases: readonly (readonly [Partial<DataQuestion['binding']>, DataInspection, RegExp])[] = [
+  const cases: readonly (readonly [Partial<DataQuery['binding']>, DataInspection, RegExp])[] = [
     [{ mark: 'id:1' }, present(), /^go$/],
     [{ mark: 'id:1' }, missing, /volume data is missing on h0.*`skein volume bind data h0 --empty`/],
     [{}, missing, /is missing/],
@@ -172,7 +172,7 @@ t.test('an image volume goes with its slot, but not while a restored service has
 
 t.test('a VOLUME is named before any task exists, unless it is covered or bound data holds the task', async (t) => {
   const callAll = async () => [{ response: {} }, { response: { volumes: ['/data/'] } }]
-  const engines = { nodes: () => [], callAll } as unknown as Engines
+  const engines = { nodes: () => [], callAll } as unknown as NodeEngines
   const warningFor = (...targets: readonly string[]) =>
     imageVolumeWarning(engines, {
       name: 'db',

@@ -3,7 +3,7 @@ import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { specRows } from '../../../lib/features/web/dashboard/detail-rows.js'
 import { logRows } from '../../../lib/features/web/dashboard/log-rows.js'
-import { entriesOf, lastLinesOf, trimmed, withNewRows } from '../../../lib/features/web/dashboard/log-view.js'
+import { entriesOf, lastLinesOf, trimLogWindow, withNewRows } from '../../../lib/features/web/dashboard/log-view.js'
 import type { LogBatch, LogRow } from '../../../lib/features/web/dashboard/protocol.js'
 import { jsonLine, plainText } from '../../../lib/model/tasks/log-text.js'
 import { LineMatcher, searchResultBuffer } from '../../../lib/protocol/contract/insight/log-search.js'
@@ -71,8 +71,8 @@ t.test('pieces become one row, and followed lines neither repeat the page nor do
 
 t.test('the page drops whole milliseconds far from the reader, and knows where to read them again', async (t) => {
   const rows = [1, 2, 2, 3, 4].map((atMs) => rowOf('x', atMs))
-  t.same(trimmed({ rows }, undefined, { rows: 3, chars: 9 }), { rows: rows.slice(1), earlierMs: 1, laterMs: undefined })
-  t.same(trimmed({ rows }, rows[0], { rows: 9, chars: 2 }), { rows: rows.slice(0, 3), earlierMs: undefined, laterMs: 3 })
+  t.same(trimLogWindow({ rows }, undefined, { rows: 3, chars: 9 }), { rows: rows.slice(1), earlierMs: 1, laterMs: undefined })
+  t.same(trimLogWindow({ rows }, rows[0], { rows: 9, chars: 2 }), { rows: rows.slice(0, 3), earlierMs: undefined, laterMs: 3 })
 })
 
 t.test('a stack trace stays together while another task writes', async (t) => {

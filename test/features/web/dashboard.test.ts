@@ -1,10 +1,10 @@
 import t from 'tap'
-import { Admission, linkLifetimeMs } from '../../../lib/features/web/dashboard/admission.js'
 import { routeUrls } from '../../../lib/features/web/dashboard/detail-rows.js'
 import { accessTokenIn } from '../../../lib/features/web/dashboard/key-sessions.js'
+import { LinkKeyAuth, linkLifetimeMs } from '../../../lib/features/web/dashboard/link-key-auth.js'
 import { serviceRow, taskRows } from '../../../lib/features/web/dashboard/rows.js'
 import { sortedServices, tilesOf } from '../../../lib/features/web/dashboard/summary.js'
-import { Tables } from '../../../lib/features/web/dashboard/tables.js'
+import { DashboardTables } from '../../../lib/features/web/dashboard/tables.js'
 import { isOwnOrigin, isPrivate } from '../../../lib/features/web/dashboard/transport.js'
 import type { Service, Task } from '../../../lib/index.js'
 
@@ -46,7 +46,7 @@ t.test('thousands of tasks become a few tiles, and a single failure stays visibl
 })
 
 t.test('a slow reader gets one patch with only the net change', async (t) => {
-  const tables = new Tables()
+  const tables = new DashboardTables()
   const stop = new AbortController()
   const rows = (ids: string) => [...ids].map((id) => ({ id, why: '' }))
   const patches = tables.patches(stop.signal)
@@ -62,7 +62,7 @@ t.test('a slow reader gets one patch with only the net change', async (t) => {
 
 t.test('a key works once, expires, and is not a token', async (t) => {
   let nowMs = 0
-  const admission = new Admission({ now: () => nowMs })
+  const admission = new LinkKeyAuth({ now: () => nowMs })
   const [key, late] = [admission.newKey('read'), admission.newKey('operate')]
   t.equal(admission.accessOf(key), undefined)
   const { token } = admission.redeem(key) as { token: string }

@@ -3,15 +3,15 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { encode } from '../../../lib/base/wire/codec.js'
 import { decodeMessage, encodeMessage } from '../../../lib/frontends/adapters/socket-io/codec.js'
-import { Outbox, unsentBytesMax } from '../../../lib/frontends/adapters/socket-io/outbox.js'
+import { AdapterOutbox, unsentBytesMax } from '../../../lib/frontends/adapters/socket-io/outbox.js'
 import {
   isPart,
-  Joiner,
-  type Part,
+  type MessagePart,
+  PartAssembler,
   partBytes,
   partialAgeMsMax,
   partialBytesMax,
-  split,
+  splitMessage,
 } from '../../../lib/frontends/adapters/socket-io/parts.js'
 import { smallMessageBytesMax } from '../../../lib/model/apps/topic.js'
 
@@ -44,7 +44,7 @@ t.test('no bytes make the decoder throw, and other values are not parts', async 
 })
 
 t.test('a full part fits a topic', async (t) => {
-  const [part] = split('x'.repeat(21), Number.MAX_SAFE_INTEGER, Buffer.alloc(partBytes))
+  const [part] = splitMessage('x'.repeat(21), Number.MAX_SAFE_INTEGER, Buffer.alloc(partBytes))
   t.ok(encode(part).length <= smallMessageBytesMax)
 })
 
@@ -53,8 +53,8 @@ t.test('a lost part loses its own message, and no other', async (t) => {
   fc.assert(
     fc.property(sizes, fc.nat(8), (lengths, lost) => {
       const messages = lengths.map((length, serial) => Buffer.alloc(length, serial))
-      const parts = messages.flatMap((message, serial) => split('a', serial, message))
-      const joiner = new Joiner()
+      const parts = messages.flatMap((message, serial) => splitMessage('a', serial, message))
+      const joiner = new PartAssembler()
       const got = parts.flatMap((part, at) => {
         joiner.take({ ...part, from: 'b' }, 0)
         return at === lost ? [] : (joiner.take(part, 0) ?? [])
@@ -64,11 +64,11 @@ t.test('a lost part loses its own message, and no other', async (t) => {
     }),
     runs,
   )
-  t.equal(new Joiner().take({ from: 'a', serial: 1, index: 1, count: 2, data: Buffer.alloc(1) }, 0), undefined)
+  t.equal(new PartAssembler().take({ from: 'a', serial: 1, index: 1, count: 2, data: Buffer.alloc(1) }, 0), undefined)
 })
 
 t.test('parts that never complete are bounded in size and in time', async (t) => {
-  const [joiner, data] = [new Joiner(), Buffer.alloc(1)]
+  const [joiner, data] = [new PartAssembler(), Buffer.alloc(1)]
   for (let n = 0; n < 2_000; n++) joiner.take({ from: `dead-${n}`, serial: 1, index: 0, count: 2, data }, 0)
   t.equal(joiner.bufferedBytes, partialBytesMax)
   joiner.trim(partialAgeMsMax)
@@ -79,19 +79,19 @@ t.test('parts that never complete are bounded in size and in time', async (t) =>
 
 t.test('the outbox keeps the order, holds a burst back, and refuses more than its limit', async (t) => {
   const leader = deferred()
-  const sent: Part[] = []
+  const sent: MessagePart[] = []
   const broadcast = async (_topic: string, part: unknown): Promise<void> => {
-    sent.push(part as Part)
+    sent.push(part as MessagePart)
     await leader.promise
   }
-  const [outbox, mebibyte] = [new Outbox({ broadcast }, 'a', 60_000), Buffer.alloc(2 ** 20)]
+  const [outbox, mebibyte] = [new AdapterOutbox({ broadcast }, 'a', 60_000), Buffer.alloc(2 ** 20)]
   const sends = Array.from({ length: unsentBytesMax / 2 ** 20 - 1 }, () => outbox.send('all', mebibyte))
   await t.rejects(outbox.send('all', mebibyte), { code: 'ERR_SKEIN_BUSY' })
   t.ok(sent.length < 10)
   leader.resolve()
   await Promise.all([...sends])
   await outbox.send('all', mebibyte)
-  const joiner = new Joiner()
+  const joiner = new PartAssembler()
   t.strictSame(
     sent.filter((part) => joiner.take(part, 0) !== undefined).map(({ serial }) => serial),
     Array.from({ length: sends.length + 1 }, (_, at) => at + 1),
@@ -107,7 +107,7 @@ t.test('a burst may take longer than the deadline while a leader takes it, but n
       nowMs += 1_000
       if (!hasLeader) throw new Error('no leader')
     }
-    const outbox = new Outbox({ broadcast }, 'a', 5_000, () => nowMs)
+    const outbox = new AdapterOutbox({ broadcast }, 'a', 5_000, () => nowMs)
     const sends = Array.from({ length: 100 }, () => outbox.send('all', Buffer.alloc(32 * 1024)))
     nowMs += 6_000 // the app's loop of emits
     const outcomes = new Set((await Promise.allSettled(sends)).map(({ status }) => status))

@@ -1,9 +1,9 @@
 import t from 'tap'
-import { alternatives } from '../../../lib/frontends/cli/commands/compose/alternatives.js'
+import { composeAlternatives } from '../../../lib/frontends/cli/commands/compose/alternatives.js'
 import { fakeDeps, run } from './fake-deps.js'
 
 t.test('what Compose has and skein lacks is a usage error that names the alternative', async (t) => {
-  for (const [keys, advice] of Object.entries(alternatives))
+  for (const [keys, advice] of Object.entries(composeAlternatives))
     for (const key of keys.split(', ')) {
       const deps = fakeDeps()
       t.strictSame([await run(deps, `compose ${key} 10`), deps.out(), deps.urls], [2, '', []], key)
@@ -12,7 +12,7 @@ t.test('what Compose has and skein lacks is a usage error that names the alterna
 })
 
 t.test('each alternative is a command', async (t) => {
-  for (const [, line = ''] of Object.values(alternatives)
+  for (const [, line = ''] of Object.values(composeAlternatives)
     .join()
     .matchAll(/`skein ([^`]+)`/g)) {
     const deps = fakeDeps()

@@ -1,10 +1,10 @@
 import t from 'tap'
-import { equivalents } from '../../../lib/frontends/cli/hints.js'
+import { commandEquivalents } from '../../../lib/frontends/cli/hints.js'
 import { buildProgram } from '../../../lib/frontends/cli/program.js'
 import { fakeDeps, run } from './fake-deps.js'
 
 t.test('every suggested command exists, and its parser accepts the suggestion', async (t) => {
-  for (const line of new Set(Object.values(equivalents).flat())) {
+  for (const line of new Set(Object.values(commandEquivalents).flat())) {
     const words = line.split(' ')
     const parser = await buildProgram(fakeDeps(), () => undefined, words[0])
     parser.hook('preAction', () => Promise.reject(new Error('accepted')))
@@ -14,7 +14,7 @@ t.test('every suggested command exists, and its parser accepts the suggestion', 
 })
 
 t.test('every habit in the table is a usage error with its suggestions', async (t) => {
-  for (const [habits, meant] of Object.entries(equivalents))
+  for (const [habits, meant] of Object.entries(commandEquivalents))
     for (const line of habits.split(', ')) {
       const deps = fakeDeps()
       t.equal(await run(deps, line), 2, line)

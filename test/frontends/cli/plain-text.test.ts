@@ -2,7 +2,7 @@
 import t from 'tap'
 import { logLine } from '../../../lib/base/loggers.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import { visible, visibleJson, visibleMessage } from '../../../lib/base/text/visible.js'
+import { escapeControls, visibleJson, visibleMessage } from '../../../lib/base/text/escape-controls.js'
 import { fakeNode } from './fake-cluster.js'
 import { fakeDeps, run } from './fake-deps.js'
 
@@ -57,11 +57,11 @@ t.test('any text comes out without controls, and JSON keeps its value', async (t
     const given = Array.from({ length: 30 }, character).join('')
     const json = visibleJson(JSON.stringify(given))
     const isSafe =
-      !/[^\P{Cc}\t]/u.test(visible(given) + json + logLine({ given }, given)) &&
+      !/[^\P{Cc}\t]/u.test(escapeControls(given) + json + logLine({ given }, given)) &&
       !/[^\P{Cc}\t\n]|\n(?! {2})/u.test(visibleMessage(given))
     if (!isSafe || JSON.parse(json) !== given) t.fail(json)
   }
-  t.equal(visible('März 報告\t👩‍💻'), 'März 報告\t👩‍💻')
+  t.equal(escapeControls('März 報告\t👩‍💻'), 'März 報告\t👩‍💻')
 })
 
 t.test('a log line carries its subject and its cause, once', async (t) => {

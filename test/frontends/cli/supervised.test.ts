@@ -1,13 +1,13 @@
 /** What `skein up` does under nohup, and what it tells a supervisor. */
 import t from 'tap'
 import { type ErrorCode, SkeinError } from '../../../lib/base/errors.js'
-import { outlivesTerminal, type Traces } from '../../../lib/frontends/cli/hangup.js'
+import { type HangupEvidence, outlivesTerminal } from '../../../lib/frontends/cli/hangup.js'
 import { deservesRestart } from '../../../lib/frontends/cli/restart.js'
 
 t.test('a peer outlives its terminal if it was started with SIGHUP ignored', (t) => {
-  const nothing: Traces = { own: undefined, parent: undefined, stdin: undefined, command: undefined }
+  const nothing: HangupEvidence = { own: undefined, parent: undefined, stdin: undefined, command: undefined }
   const status = (mask: string): string => `Name:\tnode\nSigBlk:\t0000000000000000\nSigIgn:\t${mask}\nSigCgt:\t0000000108004602\n`
-  const rows: [name: string, traces: Partial<Traces>, outlives: boolean][] = [
+  const rows: [name: string, traces: Partial<HangupEvidence>, outlives: boolean][] = [
     ['no traces', {}, false],
     [
       'an ordinary shell',

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
-import type { DemoOptions, PeerHandle } from '../../../lib/frontends/cli/index.js'
+import type { DemoFlags, PeerHandle } from '../../../lib/frontends/cli/index.js'
 import type { PeerOptions } from '../../../lib/peer/options.js'
 import type { Meta } from '../../../lib/protocol/contract/objects.js'
 import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
@@ -238,13 +238,13 @@ t.test('a signal during startup aborts the start and exits 130', async (t) => {
 })
 
 t.test('demo hands over its flags and its exit code', async (t) => {
-  const cases: readonly (readonly [line: string, options: DemoOptions])[] = [
+  const cases: readonly (readonly [line: string, options: DemoFlags])[] = [
     ['demo', { script: false, keep: false, format: 'text' }],
     ['demo --script --format json', { script: true, keep: false, format: 'json' }],
     ['--format json demo --script --keep', { script: true, keep: true, format: 'json' }],
   ]
   for (const [line, options] of cases) {
-    const seen: DemoOptions[] = []
+    const seen: DemoFlags[] = []
     const deps = fakeDeps({
       runDemo: async (input) => {
         seen.push(input)

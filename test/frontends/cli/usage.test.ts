@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
-import { Session } from '../../../lib/frontends/cli/session.js'
+import { CliSession } from '../../../lib/frontends/cli/session.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { fakeDeps, run } from './fake-deps.js'
 
@@ -175,7 +175,7 @@ t.test('logs lead to the files of a node whose peer cannot be asked', async (t) 
 })
 
 t.test('a command may be given more time than one call may', async (t) => {
-  await using session = new Session(fakeDeps(), { timeout: 7_200_000 })
+  await using session = new CliSession(fakeDeps(), { timeout: 7_200_000 })
   t.equal(session.call.deadlineMs, 3_600_000)
 })
 
@@ -193,7 +193,7 @@ t.test('neither a closed stdout nor requested help is a failure', async (t) => {
 
 t.test('a timeout after a release was submitted does not claim that nothing changed', async (t) => {
   const clock = new ManualClock()
-  await using session = new Session({ ...fakeDeps(), clock }, { timeout: 1_000 })
+  await using session = new CliSession({ ...fakeDeps(), clock }, { timeout: 1_000 })
   session.submittedStack = 'shop'
   clock.advance(2_000)
   t.match(session.signal.reason, { code: 'ERR_SKEIN_NOT_CONVERGED' })

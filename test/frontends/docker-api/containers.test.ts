@@ -1,13 +1,17 @@
 import t from 'tap'
-import { chosen, meant, terms } from '../../../lib/frontends/docker-api/containers/choose.js'
+import {
+  containerFilterTerms,
+  filterContainers,
+  resolveContainerRef,
+} from '../../../lib/frontends/docker-api/containers/choose.js'
 import { actionsOf, healthChangeOf } from '../../../lib/frontends/docker-api/containers/events.js'
-import { ExecBook } from '../../../lib/frontends/docker-api/containers/exec-book.js'
-import { type Container, containerOf } from '../../../lib/frontends/docker-api/containers/identity.js'
+import { ExecRegistry } from '../../../lib/frontends/docker-api/containers/exec-registry.js'
+import { type ApiContainer, containerOf } from '../../../lib/frontends/docker-api/containers/identity.js'
 import { lineBytes, logQueryOf } from '../../../lib/frontends/docker-api/containers/log-format.js'
 import { isAbout } from '../../../lib/frontends/docker-api/containers/logs.js'
 import { detailsOf, durationText, summaryOf } from '../../../lib/frontends/docker-api/containers/present.js'
-import { Filters } from '../../../lib/frontends/docker-api/filters.js'
-import { Query } from '../../../lib/frontends/docker-api/query.js'
+import { DockerFilters } from '../../../lib/frontends/docker-api/filters.js'
+import { QueryParams } from '../../../lib/frontends/docker-api/query.js'
 import type { TranslatedService } from '../../../lib/frontends/docker-api/services/present-service.js'
 import type { ServiceSpec, Task } from '../../../lib/index.js'
 import { departuresFrom, needsDefinition } from './schema.js'
@@ -34,7 +38,7 @@ function make(
   generation: number,
   atMs: number,
   more: Partial<Task> = {},
-): Container | undefined {
+): ApiContainer | undefined {
   const service = spec.name.padEnd(12, '0')
   const names = { id: `${service}.${slot}.${generation}`, name: `${spec.name}.${slot}`, service, serviceName: spec.name }
   const times = { createdAt: new Date(atMs), updatedAt: new Date(atMs) }
@@ -48,11 +52,17 @@ const all = [
   make(web, 2, 1, 3_000, { observed: 'starting' }),
   make(cron, 1, 1, 4_000),
   make(cron, 2, 1, 5_000, { away: true }),
-] as readonly Container[]
-const short = ({ task }: Container): string => `${task.name}.${task.generation}`
+] as readonly ApiContainer[]
+const short = ({ task }: ApiContainer): string => `${task.name}.${task.generation}`
 const networks = new Map([['front', 'f00000000000']])
 const list = (filters: object, more = {}) =>
-  chosen(all, { filters: new Filters(JSON.stringify(filters), terms), all: false, limit: 0, networks, ...more })
+  filterContainers(all, {
+    filters: new DockerFilters(JSON.stringify(filters), containerFilterTerms),
+    all: false,
+    limit: 0,
+    networks,
+    ...more,
+  })
     .map(short)
     .join(' ')
 
@@ -91,10 +101,11 @@ t.test('the filters of docker ps', async (t) => {
 })
 
 t.test('a container is found by its id, its name, its task and its slot', async (t) => {
-  const { id, name, task } = all[1] as Container
-  for (const ref of [id, id.slice(0, 12), name, `/${name}`, task.id, 'web.1']) t.equal(short(meant(all, ref)), 'web.1.2', ref)
-  t.throws(() => meant(all, 'web'), { status: 404, message: 'No such container: web' })
-  t.throws(() => meant([...all, ...all], id.slice(0, 8)), { name: 'DockerError', status: 400 })
+  const { id, name, task } = all[1] as ApiContainer
+  for (const ref of [id, id.slice(0, 12), name, `/${name}`, task.id, 'web.1'])
+    t.equal(short(resolveContainerRef(all, ref)), 'web.1.2', ref)
+  t.throws(() => resolveContainerRef(all, 'web'), { status: 404, message: 'No such container: web' })
+  t.throws(() => resolveContainerRef([...all, ...all], id.slice(0, 8)), { name: 'DockerError', status: 400 })
 })
 
 t.test('a row of docker ps', async (t) => {
@@ -128,7 +139,7 @@ t.test('a container shows a digest only if the spec that Docker sees has one', a
       service: { spec: web },
       spec: { TaskTemplate: { ContainerSpec: { Image } } },
     } as unknown as TranslatedService
-    return summaryOf(containerOf(task, translated) as Container, { address: undefined, networks }, 0)
+    return summaryOf(containerOf(task, translated) as ApiContainer, { address: undefined, networks }, 0)
   }
   t.match(presentWith('nginx:latest'), { Image: /^nginx:latest$/, ImageID: digest })
   t.equal(presentWith(`nginx:latest@${digest}`).Image, `nginx:latest@${digest}`)
@@ -163,19 +174,21 @@ t.test('containers follow Docker’s definition', needsDefinition, async (t) => 
 t.test('a line of a log has its time, its details and its own bytes in one frame', async (t) => {
   const line = { task: '', node: '', stream: 'stderr', at: new Date(1_500), text: 'é' } as const
   const bytes = (query: string, more: object, isRaw = false) =>
-    Buffer.from(lineBytes({ ...line, ...more }, logQueryOf(new Query(`stderr=1&${query}`)), 'a=b', isRaw)).toString('latin1')
+    Buffer.from(lineBytes({ ...line, ...more }, logQueryOf(new QueryParams(`stderr=1&${query}`)), 'a=b', isRaw)).toString(
+      'latin1',
+    )
   t.equal(bytes('', {}), '\x02\0\0\0\0\0\0\x03\xc3\xa9\n')
   t.equal(bytes('timestamps=1&details=1', { text: 'x' }, true), '1970-01-01T00:00:01.500000000Z a=b x\n')
   t.equal(bytes('', { bytes: Uint8Array.of(255), continues: true }, true), '\xff')
   t.same(
-    ['5', '0', 'all', '-1', ''].map((tail) => logQueryOf(new Query(`stdout=1&tail=${tail}`)).options.tail),
+    ['5', '0', 'all', '-1', ''].map((tail) => logQueryOf(new QueryParams(`stdout=1&tail=${tail}`)).options.tail),
     [5, 0, undefined, undefined, undefined],
   )
-  t.throws(() => logQueryOf(new Query('follow=1')), { name: 'DockerError', status: 400 })
+  t.throws(() => logQueryOf(new QueryParams('follow=1')), { name: 'DockerError', status: 400 })
 })
 
 t.test('the book of commands forgets the oldest that do not run', async (t) => {
-  const book = new ExecBook()
+  const book = new ExecRegistry()
   const attached = { stdin: false, stdout: true, stderr: true }
   const add = (word: string) =>
     book.add({ container: 'c', task: 't', command: [word], settings: {}, attached, hasTerminal: false }, { columns: 1, rows: 1 })
@@ -208,5 +221,5 @@ t.test('each change of health is one event', async (t) => {
 })
 
 t.test("Go's zero time asks for all lines", async (t) => {
-  t.strictSame(logQueryOf(new Query('stdout=1&since=-62135596800.000000000')), logQueryOf(new Query('stdout=1')))
+  t.strictSame(logQueryOf(new QueryParams('stdout=1&since=-62135596800.000000000')), logQueryOf(new QueryParams('stdout=1')))
 })

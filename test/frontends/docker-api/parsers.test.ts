@@ -3,11 +3,11 @@ import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { boolean, bytes, integer, listOf, mapOf, string, struct, unsigned } from '../../../lib/frontends/docker-api/decode.js'
 import { DockerError, dockerErrorOf } from '../../../lib/frontends/docker-api/errors.js'
-import { Filters } from '../../../lib/frontends/docker-api/filters.js'
+import { DockerFilters } from '../../../lib/frontends/docker-api/filters.js'
 import { routerOf } from '../../../lib/frontends/docker-api/http/router.js'
 import { networkCreate, networkSpecOf } from '../../../lib/frontends/docker-api/network-json.js'
 import { compilePattern } from '../../../lib/frontends/docker-api/pattern.js'
-import { Query } from '../../../lib/frontends/docker-api/query.js'
+import { QueryParams } from '../../../lib/frontends/docker-api/query.js'
 import { withoutValues } from '../../../lib/frontends/docker-api/rights.js'
 import { empty, route } from '../../../lib/frontends/docker-api/route.js'
 
@@ -57,7 +57,7 @@ t.test('any URL is routed or refused, and so is each of its parameters', async (
   fc.assert(
     fc.property(url, (text) => {
       for (const path of [text, `/nodes/${text}`]) seen.add(statusOf(() => find('GET', path)))
-      const query = new Query(`v=${text}&version=${text}`)
+      const query = new QueryParams(`v=${text}&version=${text}`)
       seen.add(statusOf(() => query.filters(['id']))).add(statusOf(() => query.version('node')))
       seen.add(statusOf(() => query.time('v')?.toISOString()))
     }),
@@ -70,7 +70,7 @@ t.test('any URL is routed or refused, and so is each of its parameters', async (
 })
 
 t.test('parameters read as in the engine', async (t) => {
-  const query = new Query('a=False&b=True&c=&d=none&e=2&since=1700000000.123456789&until=0')
+  const query = new QueryParams('a=False&b=True&c=&d=none&e=2&since=1700000000.123456789&until=0')
   t.strictSame(
     [...'abcdef'].map((name) => query.flag(name)),
     [false, true, false, false, true, false],
@@ -83,15 +83,15 @@ t.test('both shapes of filters give the same values', async (t) => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.oneof(fc.string(), fc.constant('__proto__'))), (values) => {
       const shapes = [values, Object.fromEntries(values.map((value) => [value, true]))]
-      const read = shapes.map((name) => new Filters(JSON.stringify({ name }), ['name']).values('name').toSorted())
+      const read = shapes.map((name) => new DockerFilters(JSON.stringify({ name }), ['name']).values('name').toSorted())
       return read.every((each) => JSON.stringify(each) === JSON.stringify(values.toSorted()))
     }),
     runs,
   )
-  const filters = new Filters('{"name":["a","b"],"label":["x","y=1=2"]}', ['name', 'label', 'id'])
+  const filters = new DockerFilters('{"name":["a","b"],"label":["x","y=1=2"]}', ['name', 'label', 'id'])
   t.ok(filters.prefix('name', 'bc') && !filters.exact('name', 'bc') && filters.exact('id', 'any'))
   t.ok(filters.labels('label', { x: '', y: '1=2' }) && !filters.labels('label', { y: '1=2' }))
-  t.throws(() => new Filters('{"colour":[]}', ['name']), { status: 400, message: "invalid filter 'colour'" })
+  t.throws(() => new DockerFilters('{"colour":[]}', ['name']), { status: 400, message: "invalid filter 'colour'" })
 })
 
 t.test('any JSON is read or refused with 400 or 501, as filters and as a body', async (t) => {
@@ -119,7 +119,7 @@ t.test('any JSON is read or refused with 400 or 501, as filters and as a body', 
   fc.assert(
     fc.property(value, fc.nat(40), (each, cut) => {
       const text = JSON.stringify(each)
-      for (const input of [text, text.slice(0, cut)]) seen.add(statusOf(() => new Filters(input, ['name'])))
+      for (const input of [text, text.slice(0, cut)]) seen.add(statusOf(() => new DockerFilters(input, ['name'])))
       seen.add(statusOf(() => networkSpecOf(networkCreate(JSON.parse(text), ''))))
     }),
     runs,

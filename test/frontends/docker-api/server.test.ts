@@ -14,7 +14,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { bodyBytesMax } from '../../../lib/frontends/docker-api/http/body.js'
 import { serveRequests } from '../../../lib/frontends/docker-api/http/exchange.js'
 import { listenOnPort, listenOnSocket } from '../../../lib/frontends/docker-api/http/listen.js'
-import { type DockerApiDeps, hijack, json, type Route, route, stream } from '../../../lib/frontends/docker-api/route.js'
+import { type ApiRoute, type DockerApiDeps, hijack, json, route, stream } from '../../../lib/frontends/docker-api/route.js'
 import { SharedReads } from '../../../lib/frontends/docker-api/shared-reads.js'
 import { ManualClock } from '../../../lib/lab/testing/index.js'
 import { Engine } from '../../../lib/runtime/drivers/docker/engine.js'
@@ -26,11 +26,11 @@ import { apiAt } from './support.js'
 const deps = { logger: silentLogger, rights: async () => ({ isConfined: false, seesValues: true }) } as DockerApiDeps
 const echo = route('POST /echo', async ({ body }) => json(await body((value) => value)))
 const serving =
-  (...routes: Route[]) =>
+  (...routes: ApiRoute[]) =>
   (server: Server) =>
     serveRequests(server, deps, [echo, ...routes])
 
-async function start(t: Test, ...routes: Route[]) {
+async function start(t: Test, ...routes: ApiRoute[]) {
   const path = join(freshDir(t), 'docker.sock')
   const listener = await listenOnSocket(path, serving(...routes))
   t.teardown(() => listener.stop())

@@ -2,7 +2,7 @@ import { deepStrictEqual, ok } from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
 import { valueAt, withValue } from '../../../lib/frontends/docker-api/service-spec/field.js'
-import { fields } from '../../../lib/frontends/docker-api/service-spec/fields.js'
+import { dockerFields } from '../../../lib/frontends/docker-api/service-spec/fields.js'
 import { readDockerSpec } from '../../../lib/frontends/docker-api/service-spec/shape.js'
 import { toDocker, toSkein } from '../../../lib/frontends/docker-api/service-spec/translate.js'
 import { dockerTaskId, ownTaskId } from '../../../lib/frontends/docker-api/services/task-id.js'
@@ -26,7 +26,7 @@ const resolved = (spec: ServiceSpec) => resolveServiceSpec(spec).resolved
 const withoutNote = ({ note: _note, ...spec }: ServiceSpec): ServiceSpec => spec
 
 t.test('the generated specs use every row of the table', async (t) => {
-  const unused = fields.map(({ path }) => path).filter((path) => !(path in fieldValues))
+  const unused = dockerFields.map(({ path }) => path).filter((path) => !(path in fieldValues))
   t.strictSame(unused, ['Name', 'TaskTemplate.Runtime'])
 })
 
@@ -239,7 +239,7 @@ t.test('a field that skein cannot honour is a warning, or a refusal if it guards
 })
 
 t.test('any value in any field is stored or refused, and any note is shown', async (t) => {
-  const paths = fc.constantFrom(...fields.map(({ path }) => path))
+  const paths = fc.constantFrom(...dockerFields.map(({ path }) => path))
   const values = fc.oneof(fc.jsonValue({ maxDepth: 2 }), ...Object.values(fieldValues))
   const property = fc.property(paths, values, (path, value) => {
     const sent = specWith({ [path]: value })

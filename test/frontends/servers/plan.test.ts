@@ -1,19 +1,19 @@
 import fc from 'fast-check'
 import t from 'tap'
-import type { Situation } from '../../../lib/frontends/servers/draft.js'
+import type { ServerPlanInput } from '../../../lib/frontends/servers/draft.js'
 import { missingRules } from '../../../lib/frontends/servers/firewall.js'
 import type { ServerInfo } from '../../../lib/frontends/servers/inspect.js'
 import { prepareDirectory } from '../../../lib/frontends/servers/install.js'
 import { planServers } from '../../../lib/frontends/servers/plan.js'
 import { findRecord, guessNode, recordsOf, withTargets } from '../../../lib/frontends/servers/records.js'
-import { type Removal, removalBlockers, removalPlan, warningsOf } from '../../../lib/frontends/servers/remove-plan.js'
+import { removalBlockers, removalPlan, type ServerRemoval, warningsOf } from '../../../lib/frontends/servers/remove-plan.js'
 import { checkSettings, flagValue, letsEncrypt } from '../../../lib/frontends/servers/settings.js'
-import { paths } from '../../../lib/frontends/servers/unit.js'
+import { serverPaths } from '../../../lib/frontends/servers/unit.js'
 import type { Node } from '../../../lib/index.js'
 import { bare, build, done, situationOf } from './server-info.js'
 
-const plan = (servers: readonly ServerInfo[], more?: Partial<Situation>) => planServers(situationOf(servers, more))
-const added = (servers: readonly ServerInfo[], more?: Partial<Situation>) => plan(servers, more).works.map(done)
+const plan = (servers: readonly ServerInfo[], more?: Partial<ServerPlanInput>) => planServers(situationOf(servers, more))
+const added = (servers: readonly ServerInfo[], more?: Partial<ServerPlanInput>) => plan(servers, more).works.map(done)
 const several = (count: number) => Array.from({ length: count }, (_, at) => bare(at + 1))
 const managersOf = (servers: readonly ServerInfo[]) => servers.filter(({ identity }) => identity?.role === 'manager').length
 const email = { settings: { flags: { 'acme-email': 'a@example.com' } } }
@@ -29,7 +29,7 @@ t.test('three or more servers give three managers, at once or one at a time', as
 t.test('each obstacle has its reason', async (t) => {
   const [member] = added([bare(1)]) as [ServerInfo]
   const listener = (port: number, isTcp = true) => ({ listeners: [{ port, isTcp, program: 'nginx' }] })
-  const cases: readonly (readonly [Partial<ServerInfo>, string, Partial<Situation>?])[] = [
+  const cases: readonly (readonly [Partial<ServerInfo>, string, Partial<ServerPlanInput>?])[] = [
     [{}, ''],
     [{ platform: 'Linux aarch64' }, ''],
     [{ platform: 'Linux riscv64' }, 'system'],
@@ -195,7 +195,7 @@ t.test('settings that a peer would refuse are refused first, without repeating a
   for (const flags of [{ 'trusted-proxy': 'all' }, { 'http-port': '70000' }, { 'acme-eab-kid': 'k' }, { 'acme-email': 'nobody' }])
     t.throws(() => plan([bare(1)], { settings: { flags } }), { code: 'ERR_SKEIN_INVALID_OPTION' })
   t.notMatch(JSON.stringify(plan([bare(1)], { settings: { env: { TOKEN: 'secret' } } }).servers), 'secret')
-  t.match(plan([bare(1)], { settings: { env: { TOKEN: 'secret' } } }).works[0]?.files[paths.env], 'TOKEN="secret"')
+  t.match(plan([bare(1)], { settings: { env: { TOKEN: 'secret' } } }).works[0]?.files[serverPaths.env], 'TOKEN="secret"')
 })
 
 t.test("ufw gets only what it lacks, and the user's own rules decide", async (t) => {
@@ -216,7 +216,7 @@ t.test('a removal refuses while data is bound, and replaces a manager', async (t
   const servers = added(several(4))
   const nodes = (situationOf(servers).cluster?.nodes ?? []).map((node) => ({ ...node, availability: 'active', tasks: 0 }) as Node)
   const leaver = { target: 'admin@h1', info: servers[0], failure: undefined, node: nodes[0], isKnown: true }
-  const base: Removal = {
+  const base: ServerRemoval = {
     leavers: [leaver],
     cluster: 'c1',
     staying: nodes.slice(1),
@@ -227,7 +227,7 @@ t.test('a removal refuses while data is bound, and replaces a manager', async (t
   }
   const volumes = [{ name: 'db', namespace: 'shop', node: 'id-h1', copies: [] }]
   const dead = [{ ...leaver, info: undefined, failure: new Error('no route'), node: { ...nodes[0], state: 'down' } as Node }]
-  const cases: readonly (readonly [Partial<Removal>, RegExp])[] = [
+  const cases: readonly (readonly [Partial<ServerRemoval>, RegExp])[] = [
     [{}, /^$/],
     [{ volumes, force: true, purge: true }, /move it first: skein volume move db --to h2 --namespace shop$/],
     [{ volumes: [{ name: 'site', node: 'id-h1', isUnchanged: true, copies: [] }] }, /^$/],

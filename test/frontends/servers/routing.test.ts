@@ -1,14 +1,14 @@
 import t from 'tap'
-import type { Situation } from '../../../lib/frontends/servers/draft.js'
+import type { ServerPlanInput } from '../../../lib/frontends/servers/draft.js'
 import { admittedSources, missingUdpRules } from '../../../lib/frontends/servers/firewall.js'
 import type { ServerInfo } from '../../../lib/frontends/servers/inspect.js'
 import { planServers } from '../../../lib/frontends/servers/plan.js'
 import type { Shell } from '../../../lib/frontends/servers/ssh.js'
-import { paths } from '../../../lib/frontends/servers/unit.js'
+import { serverPaths } from '../../../lib/frontends/servers/unit.js'
 import { routingJobs, runRoutingJobs, withRoutingSteps } from '../../../lib/frontends/servers/upgrade-routing.js'
 import { bare, done, situationOf } from './server-info.js'
 
-const plan = (servers: readonly ServerInfo[], more?: Partial<Situation>) => planServers(situationOf(servers, more))
+const plan = (servers: readonly ServerInfo[], more?: Partial<ServerPlanInput>) => planServers(situationOf(servers, more))
 const pair = plan([bare(1, { ufw: [] }), bare(2, { ufw: [] })]).works.map(done)
 const inUse = { cluster: { id: 'c1', nodes: situationOf(pair).cluster?.nodes, isRouted: true } }
 const steps = [
@@ -27,7 +27,7 @@ t.test('prepared servers only get the rules for a new one', async (t) => {
   const networkTools = ['wg', 'ip', 'iptables-restore']
   const prepared = plan(pair, inUse)
     .works.map(done)
-    .map((info) => ({ ...info, networkTools, files: { ...info.files, [paths.wireGuardModule]: 'wireguard' } }))
+    .map((info) => ({ ...info, networkTools, files: { ...info.files, [serverPaths.wireGuardModule]: 'wireguard' } }))
   t.strictSame(plan(prepared, inUse).servers, [])
   const { works } = plan([...prepared, bare(3, { ufw: [] })], { ...inUse, chosen: { 'admin@h3': { address: '10.0.0.3:9000' } } })
   t.strictSame(works[0]?.rules, ['allow from 10.0.0.3 to any port 7470', 'allow from 10.0.0.3 to any port 7471 proto udp'])
@@ -38,7 +38,7 @@ t.test('prepared servers only get the rules for a new one', async (t) => {
 t.test('only a kernel without the module gets wireguard-go', async (t) => {
   t.strictSame(plan([bare(1, { hasWireGuardModule: false })], { routed: true }).works[0]?.routing, {
     packages: ['wireguard-tools', 'iptables', 'wireguard-go'],
-    bootFile: paths.wireGuardSockets,
+    bootFile: serverPaths.wireGuardSockets,
   })
 })
 

@@ -1,8 +1,8 @@
 /** Servers as `inspect` would find them. */
-import type { Situation } from '../../../lib/frontends/servers/draft.js'
+import type { ServerPlanInput } from '../../../lib/frontends/servers/draft.js'
 import type { ServerInfo } from '../../../lib/frontends/servers/inspect.js'
-import type { Work } from '../../../lib/frontends/servers/plan.js'
-import { expand, paths, readEnv, readUnit } from '../../../lib/frontends/servers/unit.js'
+import type { ServerWork } from '../../../lib/frontends/servers/plan.js'
+import { expandUnitArgs, readEnv, readUnit, serverPaths } from '../../../lib/frontends/servers/unit.js'
 import { ownMark } from '../../../lib/model/legacy-text/markers.js'
 
 export const build = { skein: '0.6.0-aaaaaaaaaa', acme: '5.4.0-bbbbbbbbbb', acmeCommand: 'npm install acme-client' }
@@ -29,9 +29,9 @@ export function bare(n: number, more: Partial<ServerInfo> = {}): ServerInfo {
     folders: [],
     current: undefined,
     acme: undefined,
-    files: { [paths.env]: '' },
+    files: { [serverPaths.env]: '' },
     isRestartDue: false,
-    dir: paths.dir,
+    dir: serverPaths.dir,
     unit: undefined,
     identity: undefined,
     ...more,
@@ -39,12 +39,12 @@ export function bare(n: number, more: Partial<ServerInfo> = {}): ServerInfo {
 }
 
 /** The server after its work is done. */
-export function done(work: Work): ServerInfo {
+export function done(work: ServerWork): ServerInfo {
   const { info, name, address, folder } = work
   const files = { ...info.files, ...work.files }
-  const text = files[paths.unit('skein.service')] ?? ''
-  const unit = readUnit(`# ${paths.unit('skein.service')}\n${text}`)
-  const env = readEnv(files[paths.env] ?? '')
+  const text = files[serverPaths.unit('skein.service')] ?? ''
+  const unit = readUnit(`# ${serverPaths.unit('skein.service')}\n${text}`)
+  const env = readEnv(files[serverPaths.env] ?? '')
   const role = work.start === 'found' || work.isPromoted ? 'manager' : (info.identity?.role ?? 'worker')
   const state = { name: 'skein.service', isOwn: text.startsWith(ownMark), isActive: true, isEnabled: true, manual: undefined }
   return {
@@ -55,13 +55,13 @@ export function done(work: Work): ServerInfo {
     current: folder,
     acme: work.needsAcme ? build.acme : info.acme,
     ufw: info.ufw?.concat(work.rules.map((rule) => `ufw ${rule} comment 'skein'`)),
-    unit: unit && { ...unit, ...state, expanded: { flags: expand(unit.flags, info.hostname, env), env } },
+    unit: unit && { ...unit, ...state, expanded: { flags: expandUnitArgs(unit.flags, info.hostname, env), env } },
     identity: { cluster: 'c1', node: `id-${name}`, name, role, address: `${address?.host}:${address?.port}` },
   }
 }
 
 /** The cluster consists of those servers that have an identity of it. */
-export function situationOf(servers: readonly ServerInfo[], more: Partial<Situation> = {}): Situation {
+export function situationOf(servers: readonly ServerInfo[], more: Partial<ServerPlanInput> = {}): ServerPlanInput {
   const nodes = servers.flatMap(({ identity }) =>
     identity?.cluster === 'c1'
       ? { ...identity, id: identity.node, role: identity.role as 'manager', state: 'ready' as const, becoming: undefined }

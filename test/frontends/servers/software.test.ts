@@ -3,8 +3,8 @@ import t from 'tap'
 import { dockerState } from '../../../lib/frontends/servers/inspect.js'
 import { outdatedFiles, withLiveRestore } from '../../../lib/frontends/servers/install.js'
 import { folderOf, type NodeOptions, nodeSource, nodeWarnings, pinnedNode } from '../../../lib/frontends/servers/node-source.js'
-import { planServers, type Work } from '../../../lib/frontends/servers/plan.js'
-import { paths } from '../../../lib/frontends/servers/unit.js'
+import { planServers, type ServerWork } from '../../../lib/frontends/servers/plan.js'
+import { serverPaths } from '../../../lib/frontends/servers/unit.js'
 import { passedEndOfLife } from '../../../lib/model/nodes/node-releases.js'
 import { bare, done, situationOf } from './server-info.js'
 
@@ -67,8 +67,8 @@ t.test('an old Node gets a warning, and is still installed', async (t) => {
 })
 
 t.test('a unit is outdated if its text differs from that of this release', async (t) => {
-  const work = planServers(situationOf([bare(1)])).works[0] as Work
-  const unit = paths.unit('skein.service')
+  const work = planServers(situationOf([bare(1)])).works[0] as ServerWork
+  const unit = serverPaths.unit('skein.service')
   const edited = (from: string, to: string) =>
     done({ ...work, files: { ...work.files, [unit]: work.files[unit]?.replace(from, to) ?? '' } })
   t.strictSame(outdatedFiles(edited('--name h1', '--name h1 --label a=b'), work.folder), [])

@@ -2,7 +2,15 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { parseTarget, sshArguments, sshFailure } from '../../../lib/frontends/servers/ssh.js'
-import { changeEnv, expand, literal, paths, readEnv, readUnit, unitFiles } from '../../../lib/frontends/servers/unit.js'
+import {
+  changeEnv,
+  expandUnitArgs,
+  readEnv,
+  readUnit,
+  serverPaths,
+  systemdLiteral,
+  unitFiles,
+} from '../../../lib/frontends/servers/unit.js'
 
 const seeded = { seed: 62, numRuns: 300 }
 const awkward = fc.string({ unit: fc.constantFrom(...' \t"\'\\$%`;#=-@:[]/.0a{}ü'), maxLength: 20 })
@@ -66,7 +74,7 @@ t.test("a unit's last command counts, and stays in force until a setting changes
   const adopted = readUnit(manual)
   t.match(adopted, { startFile: '/etc/systemd/system/x.service.d/shop.conf', env: { A: 'b c' }, envFiles: ['/etc/skein.env'] })
   const flags = adopted?.flags ?? []
-  t.strictSame(expand(flags, 'h1', adopted?.env ?? {}), [
+  t.strictSame(expandUnitArgs(flags, 'h1', adopted?.env ?? {}), [
     '--dir',
     '/var/lib/skein',
     '--name',
@@ -76,7 +84,7 @@ t.test("a unit's last command counts, and stays in force until a setting changes
     'a=b',
   ])
   const dropIn = (folder: string, flags: readonly string[]) =>
-    unitFiles({ name: 'x.service', dir: paths.dir, adopted, folder, flags })[paths.dropIn('x.service')]
+    unitFiles({ name: 'x.service', dir: serverPaths.dir, adopted, folder, flags })[serverPaths.dropIn('x.service')]
   t.notMatch(dropIn('0.5.0-adopted', flags), /^(?:ExecStart|Type)=/m, '0.5.0 never reports that it is ready')
   t.match(
     dropIn('0.10.0-a', [...flags, '--keep-tasks']),
@@ -87,9 +95,15 @@ t.test("a unit's last command counts, and stays in force until a setting changes
 
 t.test('any flag and any variable is read as it was written, and no text makes a reader throw', async (t) => {
   const flagsReturn = fc.property(fc.array(awkward), (args) => {
-    const setup = { name: 's.service', dir: paths.dir, adopted: undefined, folder: '0.6.0-a', flags: args.map(literal) }
-    const read = readUnit(unitFiles(setup)[paths.unit('s.service')] ?? '')
-    return JSON.stringify(expand(read?.flags ?? [], 'h', {})) === JSON.stringify(args)
+    const setup = {
+      name: 's.service',
+      dir: serverPaths.dir,
+      adopted: undefined,
+      folder: '0.6.0-a',
+      flags: args.map(systemdLiteral),
+    }
+    const read = readUnit(unitFiles(setup)[serverPaths.unit('s.service')] ?? '')
+    return JSON.stringify(expandUnitArgs(read?.flags ?? [], 'h', {})) === JSON.stringify(args)
   })
   const variablesReturn = fc.property(awkward, (value) => {
     const text = changeEnv('# mine\nexport A=1\nB = old\nC=3\n', { B: value, C: null })
@@ -97,7 +111,7 @@ t.test('any flag and any variable is read as it was written, and no text makes a
   })
   const noThrow = fc.property(fc.array(awkward), (lines) => {
     readEnv(lines.join('\nA='))
-    expand(readUnit(`ExecStart=skein up ${lines.join('\nEnvironment=')}`)?.flags ?? [], 'h', {})
+    expandUnitArgs(readUnit(`ExecStart=skein up ${lines.join('\nEnvironment=')}`)?.flags ?? [], 'h', {})
   })
   t.doesNotThrow(() => fc.assert(flagsReturn, seeded))
   t.doesNotThrow(() => fc.assert(variablesReturn, seeded))

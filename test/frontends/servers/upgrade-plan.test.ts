@@ -1,12 +1,12 @@
 import t from 'tap'
 import {
+  degradedServices,
   holderOf,
   ownHold,
   restartBlockers,
   restartedTasks,
   type UpgradeCheckInput,
   upgradeRank,
-  weakened,
 } from '../../../lib/frontends/servers/upgrade-plan.js'
 import { findLevel, holdLabel, ownSoftware } from '../../../lib/model/level.js'
 import type { Finding } from '../../../lib/protocol/contract/insight/doctor.js'
@@ -101,13 +101,13 @@ t.test('the plan names each task that ends with its peer', async (t) => {
 
 t.test('a step waits only for the tasks that served before it', async (t) => {
   const web = (desired: number, running: number, more = {}) => [{ id: 'w', name: 'web', desired, running, ...more }] as Service[]
-  t.same(weakened(web(3, 3), web(3, 2)), ['web has 2 of 3 tasks'])
-  t.same(weakened(web(3, 3), web(3, 3, { ready: 2 })), ['web has 2 of 3 tasks'])
+  t.same(degradedServices(web(3, 3), web(3, 2)), ['web has 2 of 3 tasks'])
+  t.same(degradedServices(web(3, 3), web(3, 3, { ready: 2 })), ['web has 2 of 3 tasks'])
   for (const [before, now] of [
     [web(3, 2), web(3, 2)],
     [web(3, 3), web(1, 1)],
     [[], web(1, 0)],
     [web(1, 1, { job: {} }), web(1, 0)],
   ] as const)
-    t.same(weakened(before, now), [])
+    t.same(degradedServices(before, now), [])
 })

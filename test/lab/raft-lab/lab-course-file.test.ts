@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
-import { below, pick, seededRandom } from '../../../lib/base/random.js'
+import { pick, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { checkLink } from '../../../lib/lab/raft-lab/check-link.js'
 import { builtInCourse } from '../../../lib/lab/raft-lab/course.js'
 import { parseCourse, readCourse } from '../../../lib/lab/raft-lab/course-file.js'
@@ -85,10 +85,10 @@ t.test('a damaged file is read or refused with a line, and nothing else', async 
   const text = `${lesson}    rule: one-vote\n    moments: [{ at: 50, caption: A, rule: off }]\n${challenge}    goal: { leader: 1 }\n`
   const surprises: unknown[] = []
   for (let round = 0; round < 150; round++) {
-    const at = below(random, text.length)
+    const at = randomBelow(random, text.length)
     const insert = pick(random, ['', '\n', ': ', '- ', '[', '}', '"', '*a', '&a ', '? ', '!', '\t', '9', '---\n', '\0'])
     try {
-      parseCourse(text.slice(0, at) + insert + text.slice(at + below(random, 12)), 'f')
+      parseCourse(text.slice(0, at) + insert + text.slice(at + randomBelow(random, 12)), 'f')
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') || !/^f:[1-9]\d*: /.test(error.message)) surprises.push(error)
     }

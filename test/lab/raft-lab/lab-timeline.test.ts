@@ -1,5 +1,5 @@
 import t from 'tap'
-import { below, pick, seededRandom } from '../../../lib/base/random.js'
+import { pick, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { actionsMax, formatLink, parseLink, runMaxMs } from '../../../lib/lab/raft-lab/link.js'
 import { type Rule, ruleNames } from '../../../lib/lab/raft-lab/rules.js'
 import { Safety } from '../../../lib/lab/raft-lab/safety.js'
@@ -17,7 +17,7 @@ function disturb(seed: number, extra: 'wipe'[] = [], off: readonly Rule[] = []):
   const requests = ['propose', 'propose', 'read', 'snapshot', 'transfer', 'promote', 'remove'] as const
   for (let round = 0; round < 25; round++) {
     const { servers, network, nowMs } = run.cluster
-    run.seek(nowMs + below(random, 500))
+    run.seek(nowMs + randomBelow(random, 500))
     run.perform(pick(random, faults)!, pick(random, [...servers.keys()])!)
     run.perform(pick(random, requests)!, pick(random, [...servers.keys()])!)
     run.perform(pick(random, ['drop', 'delay', 'double'] as const)!, pick(random, [...network.flights.keys()]) ?? 1)

@@ -1,7 +1,7 @@
 import { createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import t from 'tap'
-import { below, seededRandom } from '../../../lib/base/random.js'
+import { randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { foundKeyring, type Keyring, rotateKeyring } from '../../../lib/model/nodes/keyring.js'
 import {
   DatagramLane,
@@ -248,7 +248,7 @@ t.test(
     const receiver = new Sealing({ node: 'bbbbbbbbbbbb', cluster, epoch: 1, keyring: () => firstRing })
     const reasons = new Map<string, number>()
     for (let run = 0; run < 50_000; run++) {
-      const sealed = sender.seal(randomBytes(below(random, 60))) ?? new Uint8Array()
+      const sealed = sender.seal(randomBytes(randomBelow(random, 60))) ?? new Uint8Array()
       const mutated = mutate(sealed, random)
       const opened = receiver.open(mutated)
       if (opened.ok) {
@@ -287,26 +287,26 @@ t.test('a forged sender neither adds nor evicts a derived key, whichever key id 
 /** The result must differ from the original packet. */
 function mutate(packet: Uint8Array, random: () => number): Uint8Array {
   const bytes = Buffer.from(packet)
-  switch (below(random, 6)) {
+  switch (randomBelow(random, 6)) {
     case 0:
-      return bytes.subarray(0, below(random, bytes.length))
+      return bytes.subarray(0, randomBelow(random, bytes.length))
     case 1:
-      return Buffer.concat([bytes, randomBytes(1 + below(random, 1_300))])
+      return Buffer.concat([bytes, randomBytes(1 + randomBelow(random, 1_300))])
     case 2:
-      return randomBytes(below(random, 1_400))
+      return randomBytes(randomBelow(random, 1_400))
     case 3: {
-      const at = below(random, bytes.length)
-      bytes.fill((bytes[at] ?? 0) ^ 0xa5, at, Math.min(bytes.length, at + 1 + below(random, 8)))
+      const at = randomBelow(random, bytes.length)
+      bytes.fill((bytes[at] ?? 0) ^ 0xa5, at, Math.min(bytes.length, at + 1 + randomBelow(random, 8)))
       return bytes
     }
     case 4: {
       // Change header fields, like a sender that knows the layout.
-      const at = below(random, 24)
-      bytes[at] = (bytes[at] ?? 0) + 1 + below(random, 255)
+      const at = randomBelow(random, 24)
+      bytes[at] = (bytes[at] ?? 0) + 1 + randomBelow(random, 255)
       return bytes
     }
     default: {
-      const bit = below(random, bytes.length * 8)
+      const bit = randomBelow(random, bytes.length * 8)
       bytes[bit >> 3] = (bytes[bit >> 3] ?? 0) ^ (1 << (bit & 7))
       return bytes
     }

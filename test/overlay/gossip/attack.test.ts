@@ -1,6 +1,6 @@
 /** How a manager handles gossip from a worker whose key was stolen. All messages are encoded and decoded. */
 import t from 'tap'
-import { below, pick, type Random, seededRandom } from '../../../lib/base/random.js'
+import { pick, type Random, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { natural } from '../../../lib/base/wire/decode.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
@@ -444,17 +444,17 @@ function wild(random: Random): GossipMessage {
   const number = (): number =>
     pick(random, [0, 1, 2, 3, 5, 100, 2 ** 32, 2 ** 52, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]) as number
   const owner = (): string => pick(random, ['m1', 'm2', 'w1', 'w2', '']) as string
-  const some = <T>(make: () => T): T[] => Array.from({ length: below(random, 5) }, make)
+  const some = <T>(make: () => T): T[] => Array.from({ length: randomBelow(random, 5) }, make)
   const delta = (): Delta => {
     const [from = 0, to = 0, max = 0] = [number(), number(), number()].sort((a, b) => a - b)
-    const versions = new Set(some(() => Math.min(to, from + 1 + below(random, 8))).sort((a, b) => a - b))
+    const versions = new Set(some(() => Math.min(to, from + 1 + randomBelow(random, 8))).sort((a, b) => a - b))
     const rows = [...versions]
       .filter((version) => version > from)
       .map((version) => ({
         table: 't',
-        key: `k${below(random, 4)}`,
+        key: `k${randomBelow(random, 4)}`,
         version,
-        value: random() < 0.3 ? undefined : new Uint8Array(below(random, 40)),
+        value: random() < 0.3 ? undefined : new Uint8Array(randomBelow(random, 40)),
       }))
     const reset = from === 0 && random() < 0.3
     return { owner: owner(), epoch: number(), from, to, gc: Math.min(number(), max), max, reset, rows }
@@ -462,7 +462,7 @@ function wild(random: Random): GossipMessage {
   const range = pick(random, [
     { of: 'all' },
     { of: 'listed' },
-    { of: 'buckets', buckets: some(() => below(random, 256)) },
+    { of: 'buckets', buckets: some(() => randomBelow(random, 256)) },
   ] as const) as { readonly of: 'all' }
   const kinds: readonly GossipMessage[] = [
     {
@@ -472,8 +472,8 @@ function wild(random: Random): GossipMessage {
       answer: random() < 0.5 ? 'is-answer' : 'wants-answer',
       owners: some(() => ({ owner: owner(), epoch: number(), gc: number(), max: number() })),
     },
-    { type: 'fingerprint', scope: 's', hash: Uint8Array.from({ length: 8 }, () => below(random, 256)) },
-    { type: 'buckets', scope: 's', hashes: Uint8Array.from({ length: 2_048 }, () => below(random, 256)) },
+    { type: 'fingerprint', scope: 's', hash: Uint8Array.from({ length: 8 }, () => randomBelow(random, 256)) },
+    { type: 'buckets', scope: 's', hashes: Uint8Array.from({ length: 2_048 }, () => randomBelow(random, 256)) },
     { type: 'deltas', scope: 's', deltas: some(delta), push: random() < 0.5, ...(random() < 0.2 && { more: range }) },
   ]
   return pick(random, kinds) as GossipMessage
@@ -493,11 +493,11 @@ t.test('a holder survives 20,000 well-formed random messages and sends only vali
     }
     for (const { message: response } of space.receive(pick(random, ['w1', 'm2']) as string, readable))
       decodeGossip(encodeGossip(response))
-    nowMs += below(random, 60)
+    nowMs += randomBelow(random, 60)
     for (const { message } of space.tick(nowMs)) decodeGossip(encodeGossip(message))
     space.takeChanges()
     if (random() < 0.01) space.retract(pick(random, ['w1', 'w2']) as string)
-    if (random() < 0.01) space.write('t', `own${below(random, 5)}`, Uint8Array.of(1))
+    if (random() < 0.01) space.write('t', `own${randomBelow(random, 5)}`, Uint8Array.of(1))
     if (random() < 0.01)
       space.setOwnerState(pick(random, ['w1', 'w2']) as string, pick(random, ['alive', 'failed'] as const) as 'alive', nowMs)
     space.partners(['m2', 'w1'])
@@ -514,10 +514,10 @@ const edges = [0, 1, 2, 255, 2 ** 16, 2 ** 32, 2 ** 48, 2 ** 51, 2 ** 52, Number
 function huge(random: Random, from: string): GossipMessage {
   const number = (): number => pick(random, edges) as number
   const nameLength = pick(random, [1, 12, 12, 256]) as number
-  const count = Math.floor(below(random, 62_000) / (nameLength + (pick(random, [8, 30]) as number)))
+  const count = Math.floor(randomBelow(random, 62_000) / (nameLength + (pick(random, [8, 30]) as number)))
   const ownerOf: (at: number) => string = pick(random, [
     (at: number) => `${at}`.padStart(nameLength, 'o').slice(0, 256),
-    (at: number) => `${below(random, count) + at}`.padStart(nameLength, 'x'),
+    (at: number) => `${randomBelow(random, count) + at}`.padStart(nameLength, 'x'),
     (at: number) => (at === 0 ? from : `${at}`.padStart(nameLength, 'o')),
     () => from,
   ]) as (at: number) => string
@@ -525,7 +525,7 @@ function huge(random: Random, from: string): GossipMessage {
   const range = pick(random, [
     { of: 'all' },
     { of: 'listed' },
-    { of: 'buckets', buckets: Array.from({ length: 256 }, () => below(random, 256)) },
+    { of: 'buckets', buckets: Array.from({ length: 256 }, () => randomBelow(random, 256)) },
   ] as const) as { readonly of: 'all' }
   const epoch = number()
   if (random() < 0.6) {
@@ -534,8 +534,8 @@ function huge(random: Random, from: string): GossipMessage {
   }
   const deltas = many((at): Delta => {
     const [first = 0, to = 0, max = 0] = [number(), number(), number()].sort((a, b) => a - b)
-    const value = random() < 0.3 ? undefined : new Uint8Array(below(random, 4))
-    const rows = to > first ? [{ table: '', key: `${below(random, 3)}`, version: to, value }] : []
+    const value = random() < 0.3 ? undefined : new Uint8Array(randomBelow(random, 4))
+    const rows = to > first ? [{ table: '', key: `${randomBelow(random, 3)}`, version: to, value }] : []
     return {
       owner: ownerOf(at),
       epoch,
@@ -587,7 +587,7 @@ t.test('messages with lists of maximum size do not crash a manager', async (t) =
       for (const owner of gossip.owners(scope).filter(() => random() < 0.05))
         gossip.setOwnerState(owner, pick(random, ['failed', 'removed', 'alive'] as const) as 'failed', scope)
       for (const [owner, epoch] of [...gossip.takeClaims(scope)].slice(0, 20)) gossip.retract(scope, owner, epoch)
-      clock.advance(below(random, 400))
+      clock.advance(randomBelow(random, 400))
     }
     read += gossip.counters.received
   }

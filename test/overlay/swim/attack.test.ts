@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
-import { below, pick, type Random, seededRandom } from '../../../lib/base/random.js'
+import { pick, type Random, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { coordinateMaxMs, moved, origin } from '../../../lib/overlay/swim/coordinate.js'
 import {
   type MemberRecord,
@@ -258,8 +258,8 @@ t.test('all members recover from forged accusations once the forger stops', asyn
 /** A well-formed packet of any type, with boundary values for its numbers. */
 function wild(random: Random): Packet {
   const number = (): number => pick(random, [0, 1, 2, 3, 7, 100, 0xffff, 2 ** 31, numberMax - 1, numberMax]) as number
-  const id = (): NodeId => idOf(below(random, 12))
-  const some = <T>(make: () => T): T[] => Array.from({ length: below(random, 6) }, make)
+  const id = (): NodeId => idOf(randomBelow(random, 12))
+  const some = <T>(make: () => T): T[] => Array.from({ length: randomBelow(random, 6) }, make)
   const brief = () => ({
     id: id(),
     epoch: Math.max(1, number()),
@@ -281,13 +281,13 @@ function wild(random: Random): Packet {
   const messages: readonly SwimMessage[] = [
     { type: 'ping', seq: number(), digest: number() },
     { type: 'ack', seq: number(), digest: number(), coordinate },
-    { type: 'ping-req', seq: number(), target: id(), remainingMs: below(random, 65_536) },
+    { type: 'ping-req', seq: number(), target: id(), remainingMs: randomBelow(random, 65_536) },
     { type: 'heard', seq: number() },
     { type: 'nack', seq: number() },
     { type: 'gossip' },
     { type: 'share' },
-    { type: 'sync', buckets: Uint32Array.from({ length: 2 ** below(random, 9) }, number) },
-    { type: 'briefs', count: 16, buckets: some(() => below(random, 16)), briefs: some(brief) },
+    { type: 'sync', buckets: Uint32Array.from({ length: 2 ** randomBelow(random, 9) }, number) },
+    { type: 'briefs', count: 16, buckets: some(() => randomBelow(random, 16)), briefs: some(brief) },
     { type: 'pull', ids: some(id) },
   ]
   return {
@@ -310,13 +310,13 @@ t.test('a member survives 20,000 well-formed random packets and sends only valid
   }
   carry(core.start(nowMs))
   for (let round = 0; round < 20_000; round++) {
-    nowMs += below(random, 50)
+    nowMs += randomBelow(random, 50)
     carry(core.receive(nowMs, decodePacket(encodePacket(wild(random))), random() < 0.5 ? 'link' : 'datagram'))
     if (random() < 0.2)
       carry(
         core.evidence(
           nowMs,
-          idOf(below(random, 12)),
+          idOf(randomBelow(random, 12)),
           pick(random, ['linked', 'reset', 'refused', 'silent', 'accepting'] as const) as 'linked',
         ),
       )

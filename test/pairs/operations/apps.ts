@@ -1,6 +1,6 @@
 /** An app's own state beside the service. Only a fault can disturb it, so one shape is enough. */
 import { CallQueue } from '../../../lib/control/client/connection/call-queue.js'
-import { PutGatherer } from '../../../lib/control/client/connection/put-gatherer.js'
+import { PutBatcher } from '../../../lib/control/client/connection/put-batcher.js'
 import { clusterOver } from '../../support/cluster-over.js'
 import type { Operation } from './operation.js'
 
@@ -14,7 +14,7 @@ export const apps = {
     shape: 'start-first',
     async play(sim, meanwhile) {
       const { operator, checker, terminal, time } = sim
-      const { kv } = clusterOver(new PutGatherer(terminal.caller, time.clock), time.clock)
+      const { kv } = clusterOver(new PutBatcher(terminal.caller, time.clock), time.clock)
       const readUntilGone = async (key: string, endMs: number): Promise<void> => {
         for (; (await operator.insist(() => kv.get(key))) !== undefined; await sim.sleep(200))
           if (time.nowMs > endMs + graceMs) return checker.finds({ promise: 'evidence', text: `${key} is read after its end` })
@@ -36,7 +36,7 @@ export const apps = {
     shape: 'start-first',
     async play(sim, meanwhile) {
       const { operator, checker, terminal, time } = sim
-      const { kv } = clusterOver(new CallQueue(new PutGatherer(terminal.caller, time.clock), time.clock), time.clock)
+      const { kv } = clusterOver(new CallQueue(new PutBatcher(terminal.caller, time.clock), time.clock), time.clock)
       const [prefix, acknowledged] = [`burst${sim.serial()}/`, new Set<string>()]
       const attempt = { label: 'a put of a burst', sinceMs: time.nowMs, about: prefix }
       const put = (key: string) =>

@@ -2,7 +2,7 @@
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { DockerError } from '../../../lib/frontends/docker-api/errors.js'
-import { Query } from '../../../lib/frontends/docker-api/query.js'
+import { QueryParams } from '../../../lib/frontends/docker-api/query.js'
 import { dockerApiDeps } from '../../../lib/frontends/docker-api/serve.js'
 import { withValue } from '../../../lib/frontends/docker-api/service-spec/field.js'
 import { toDocker } from '../../../lib/frontends/docker-api/service-spec/translate.js'
@@ -23,7 +23,7 @@ export async function deployWithDocker(
   try {
     await updateService(dockerApiDeps({ cluster, node: undefined, clock: time.clock, logger: silentLogger, stopping: signal }), {
       ref: id,
-      query: new Query(`version=${version}`),
+      query: new QueryParams(`version=${version}`),
       minor: 50,
       signal,
       call: { signal },

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
-import { Seeds } from '../../../lib/control/client/connection/seeds.js'
+import { SeedResolver } from '../../../lib/control/client/connection/seeds.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { type AwaitNamesDeps, awaitNames } from '../../../lib/peer/address/await-names.js'
 import { advertisedAddress } from '../../../lib/peer/address/listen.js'
@@ -14,7 +14,7 @@ async function start(resolvesAfterMs: number, more: Partial<AwaitNamesDeps> = {}
   const clock = new ManualClock()
   const startMs = clock.now()
   const lookup = async () => (clock.now() - startMs < resolvesAfterMs ? Promise.reject(new Error('ENOTFOUND')) : ['10.192.0.65'])
-  const seeds = new Seeds(['tasks.app:7470'], lookup, clock)
+  const seeds = new SeedResolver(['tasks.app:7470'], lookup, clock)
   const warnings: string[] = []
   const logger = { ...silentLogger, warn: (_: unknown, message: string) => void warnings.push(message) }
   const [bound, { signal }] = ['0.0.0.0:7470', new AbortController()]

@@ -1,5 +1,5 @@
 /** Simulates a founding in virtual time, with crashes, lost state and partitions. */
-import { below, type Random, seededRandom } from '../../../lib/base/random.js'
+import { type Random, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import {
   type Attendee,
   type Effects,
@@ -64,7 +64,7 @@ export function simulateFounding(o: SimOptions): SimResult {
   const isChaos = (): boolean => nowMs < o.chaosMs
   const newSelf = (at: number): Attendee => {
     ids++
-    const id = `${below(random, 36 ** 4).toString(36)}-${ids}`
+    const id = `${randomBelow(random, 36 ** 4).toString(36)}-${ids}`
     return { id, name: id, address: `p${at}` }
   }
   const boot = (self: Attendee, memory: FoundingMemory<Value> | undefined): FoundingCore<Value> =>
@@ -79,7 +79,7 @@ export function simulateFounding(o: SimOptions): SimResult {
     return groups.some((group) => group.includes(a) && group.includes(b))
   }
   const travels = (a: number, b: number): boolean => reaches(a, b) && (!isChaos() || random() >= loss)
-  const latencyMs = (): number => 1 + below(random, isChaos() && random() < 0.1 ? 4_000 : 60)
+  const latencyMs = (): number => 1 + randomBelow(random, isChaos() && random() < 0.1 ? 4_000 : 60)
 
   /** Acts once the state is durable, unless the process dies first. */
   const durably = (process: Process, memory: FoundingMemory<Value> | undefined, callback: () => void): void => {
@@ -88,7 +88,7 @@ export function simulateFounding(o: SimOptions): SimResult {
       callback()
       return
     }
-    process.writtenMs = Math.max(process.writtenMs, nowMs) + (memory === undefined ? 0 : 1 + below(random, 30))
+    process.writtenMs = Math.max(process.writtenMs, nowMs) + (memory === undefined ? 0 : 1 + randomBelow(random, 30))
     after(process.writtenMs - nowMs, () => {
       if (process.start !== start || !process.up) return
       process.memory = memory ?? process.memory
@@ -123,7 +123,7 @@ export function simulateFounding(o: SimOptions): SimResult {
       for (const { address } of outgoing?.to ?? [])
         request(process, Number(address.slice(1)), outgoing?.question as Question<Value>)
       if (make !== undefined) {
-        after(5 + below(random, 200), () => {
+        after(5 + randomBelow(random, 200), () => {
           if (!process.up || process.start !== start) return
           const value = { by: process.self.id, members: make.members.map(({ id }) => id) }
           carryOut(process, process.core.made(make.ballot, value))
@@ -142,7 +142,7 @@ export function simulateFounding(o: SimOptions): SimResult {
       if (!process.up || process.start !== start) return
       for (const { at } of processes) if (at !== process.at) request(process, at, { type: 'hello' })
       carryOut(process, process.core.tick(nowMs))
-      after(300 + below(random, 400), step)
+      after(300 + randomBelow(random, 400), step)
     }
     step()
   }
@@ -165,11 +165,11 @@ export function simulateFounding(o: SimOptions): SimResult {
     process.core = boot(process.self, process.memory)
   }
 
-  for (const process of processes) after(below(random, 3_000), () => raise(process))
-  for (let atMs = 500; atMs < o.chaosMs; atMs += 200 + below(random, 3_000)) {
+  for (const process of processes) after(randomBelow(random, 3_000), () => raise(process))
+  for (let atMs = 500; atMs < o.chaosMs; atMs += 200 + randomBelow(random, 3_000)) {
     after(atMs, () => {
       const what = random()
-      const victim = processes[below(random, processes.length)] as Process
+      const victim = processes[randomBelow(random, processes.length)] as Process
       if (what < 0.45) crash(victim)
       else if (what < 0.8) raise(victim)
       else if (o.halves === undefined) {

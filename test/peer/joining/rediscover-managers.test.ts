@@ -1,6 +1,6 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
-import { Seeds } from '../../../lib/control/client/connection/seeds.js'
+import { SeedResolver } from '../../../lib/control/client/connection/seeds.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { ManagerRediscovery } from '../../../lib/peer/joining/rediscover-managers.js'
@@ -33,7 +33,7 @@ function setUp(names: string[] | undefined, manager?: { leaderNode(): string | u
   const rediscovery = new ManagerRediscovery({
     node: 'me',
     onRejected: ({ code }) => rejections.push(code),
-    seeds: names && new Seeds(['managers.example:7946'], async () => [...names], clock),
+    seeds: names && new SeedResolver(['managers.example:7946'], async () => [...names], clock),
     pool,
     clock,
     manager: () => manager,

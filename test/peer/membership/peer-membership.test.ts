@@ -14,7 +14,7 @@ function decisions(town: Town, observer: Resident, silentSinceMs: ReadonlyMap<st
   const nowMs = town.clock.now()
   const { changes } = evaluateNodes({
     nodes: town.residents.map(({ node }) => ({ id: node, state: 'ready' as const, message: '' })),
-    signs: (node) => ({
+    liveness: (node) => ({
       session: 'registered',
       heardMs: silentSinceMs.get(node) ?? nowMs,
       silentFromMs: silentSinceMs.get(node) ?? nowMs,

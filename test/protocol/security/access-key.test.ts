@@ -1,5 +1,5 @@
 import t from 'tap'
-import { below, seededRandom } from '../../../lib/base/random.js'
+import { randomBelow, seededRandom } from '../../../lib/base/random.js'
 import {
   credentialsOfKey,
   fingerprint,
@@ -12,7 +12,8 @@ import {
 } from '../../../lib/protocol/security/index.js'
 
 const random = seededRandom(1)
-const bytes = () => Buffer.from(Array.from({ length: 32 }, (_, at) => (at < below(random, 3) ? 0 : below(random, 256))))
+const bytes = () =>
+  Buffer.from(Array.from({ length: 32 }, (_, at) => (at < randomBelow(random, 3) ? 0 : randomBelow(random, 256))))
 const sample = () => ({ anchor: bytes().toString('hex'), secret: bytes(), addresses: ['10.0.0.1:7470', '[::1]:7470'] })
 
 t.test('a key reads back as it was written, also in quotes or in another case', async (t) => {
@@ -29,8 +30,9 @@ t.test('a key with a changed, lost or added character is refused without being s
   const [from, to] = ['skein://SKN-A1-'.length, text.indexOf('@')]
   const passed: string[] = []
   for (let round = 0; round < 2_000; round++) {
-    const at = from + below(random, to - from)
-    const damaged = text.slice(0, at) + ['a', '7', '-', 'é', '', ' '][below(random, 6)] + text.slice(at + below(random, 2))
+    const at = from + randomBelow(random, to - from)
+    const damaged =
+      text.slice(0, at) + ['a', '7', '-', 'é', '', ' '][randomBelow(random, 6)] + text.slice(at + randomBelow(random, 2))
     try {
       if (damaged !== text) passed.push(formatAccessString(parseAccessString(damaged)))
     } catch (error) {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { below, pick, seededRandom } from '../../../lib/base/random.js'
+import { pick, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { FaultyDisk } from '../wal/faulty-disk.js'
 import { bytes, Cluster, type Peer } from './cluster.js'
 
@@ -17,7 +17,7 @@ async function storm(seed: number, rounds: number): Promise<{ acknowledged: numb
     await cluster.found(ids, options)
     for (let round = 0; round < rounds; round++) {
       const leader = await cluster.announcedLeader()
-      const burst = Array.from({ length: 1 + below(random, 12) }, () => {
+      const burst = Array.from({ length: 1 + randomBelow(random, 12) }, () => {
         const text = `write ${writes++}`
         return leader.runner.propose(bytes(text), { deadlineMs: 2000 }).then(
           () => acknowledged.push(text),

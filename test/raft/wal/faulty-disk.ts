@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { below, type Random } from '../../../lib/base/random.js'
+import { type Random, randomBelow } from '../../../lib/base/random.js'
 import type { WalFile, WalFiles } from '../../../lib/raft/wal/files.js'
 
 const sectorBytes = 512
@@ -52,7 +52,7 @@ export class FaultyDisk implements WalFiles {
   afterPowerCut(random: Random): FaultyDisk {
     const disk = new FaultyDisk({ durableWrites: this.#hasDurableWrites })
     const names = new Map(this.#durableNames)
-    const survivors = below(random, this.#pendingNames.length + 1)
+    const survivors = randomBelow(random, this.#pendingNames.length + 1)
     for (const { apply } of this.#pendingNames.slice(0, survivors)) apply(names)
     for (const [path, inode] of names) {
       const bytes = tearSectors(inode, random)

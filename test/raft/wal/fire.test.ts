@@ -1,7 +1,7 @@
 // Injects disk faults into the log. Opening must return all acknowledged data or fail with file, offset and remedy.
 import t from 'tap'
 import { isSkeinError, type SkeinError } from '../../../lib/base/errors.js'
-import { below, seededRandom } from '../../../lib/base/random.js'
+import { randomBelow, seededRandom } from '../../../lib/base/random.js'
 import type { ConfState, Entry } from '../../../lib/raft/core/state.js'
 import { RaftDisk, type RaftDiskOpened } from '../../../lib/raft/wal/raft-disk.js'
 import { Wal } from '../../../lib/raft/wal/wal.js'
@@ -192,9 +192,9 @@ t.test(
     for (let times = 0; times < 400; times++) {
       const bytes = files.bytes(path)
       const end = Math.ceil(usedBytes(bytes) / 8) * 8
-      const from = end + below(random, bytes.length - end)
-      const to = Math.min(bytes.length, from + 1 + below(random, 700))
-      for (let at = from; at < to; at++) bytes[at] = below(random, 256)
+      const from = end + randomBelow(random, bytes.length - end)
+      const to = Math.min(bytes.length, from + 1 + randomBelow(random, 700))
+      for (let at = from; at < to; at++) bytes[at] = randomBelow(random, 256)
       // Also what looks like a record: a copy of the first one, which belongs elsewhere in the chain.
       if (times % 3 === 0) bytes.copy(bytes, end, 64, 64 + 88)
       const outcome = await withFile(files, path, bytes)

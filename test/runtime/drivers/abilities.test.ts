@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { Contents } from '../../../lib/features/stacks/compose/source/contents.js'
+import { ReferencedFiles } from '../../../lib/features/stacks/compose/source/referenced-files.js'
 import { Variables } from '../../../lib/features/stacks/compose/source/variables.js'
 import { parseStack, readStack } from '../../../lib/features/stacks/compose/stack.js'
 import { type SuiteTest, testDriver } from '../../../lib/lab/testing/index.js'
@@ -114,7 +114,14 @@ t.test('mounts without an image need level 5, and no built-in driver takes them'
 t.test('a stack file gives its image to a driver that declares images', async (t) => {
   const text = 'services: {a: {image: web, command: serve, volumes: [/data], x-skein-driver: mine}}'
   const taskWith = (drivers: Declarations) => {
-    const context = { stack: 's', dir: '/', home: undefined, variables: new Variables({}), contents: new Contents(), drivers }
+    const context = {
+      stack: 's',
+      dir: '/',
+      home: undefined,
+      variables: new Variables({}),
+      contents: new ReferencedFiles(),
+      drivers,
+    }
     return readStack([{ file: '', text }], { ...context, dialect: 'swarm' }).services[0]?.task
   }
   t.match(taskWith({ mine: ['images', 'mounts'] }), { driver: 'mine', image: 'web', mounts: [{ target: '/data' }] })

@@ -64,7 +64,7 @@ ExecStart=/usr/bin/env skein up --dir /var/lib/skein --listen 0.0.0.0:7470 --doc
 
 t.test('an installation by the manual of 0.5.0 is adopted', { skip: skip || withoutRelease, timeout }, async (t) => {
   const { server, skein, on, copy, start, sshConfig } = await open(t, 3)
-  const pack = `import { packSkein } from '${new URL('../../../lib/frontends/servers/parcel.js', import.meta.url)}'
+  const pack = `import { packSkein } from '${new URL('../../../lib/frontends/servers/tarball.js', import.meta.url)}'
     process.stdout.write(packSkein()[process.argv[1]].archive())`
   const send = `node --input-type=module -e "$1" skein | ssh -F $0 $2 'tar -xz node_modules'
     tar -C "$3" -c croner msgpackr | ssh -F $0 $2 'tar -x -C node_modules'

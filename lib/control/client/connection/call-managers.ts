@@ -6,14 +6,14 @@ import { pause } from '../../../base/pause.js'
 import type { Random } from '../../../base/random.js'
 import { retryClassOf } from '../../../base/retry.js'
 import type { Link, LinkPool } from '../../../overlay/transport/index.js'
-import { Seeds } from './seeds.js'
+import { SeedResolver } from './seeds.js'
 
 export interface CallManagersOptions {
   readonly pool: LinkPool
   /** The caller's node id, if any. ERR_SKEIN_REMOVED for a different id only rules out the dialled address. */
   readonly node?: string
   /** `host:port`, at least one; seeds are looked up anew before every round. */
-  readonly addresses: readonly string[] | Seeds
+  readonly addresses: readonly string[] | SeedResolver
   /** The name of the request, for error messages. */
   readonly what: string
   readonly timeoutMs: number
@@ -78,7 +78,7 @@ export async function callManagers<T>(options: CallManagersOptions, call: (link:
   const missed = new Map<string, unknown>()
   for (let round = 0; ; round++) {
     if (signal?.aborted) throw aborted(what)
-    const queue = [...(addresses instanceof Seeds ? await orAborted(addresses.list()) : addresses)]
+    const queue = [...(addresses instanceof SeedResolver ? await orAborted(addresses.list()) : addresses)]
     const deadlineMs = Math.min(dialMaxMs, Math.max(dialMinMs, timeoutMs / (2 * queue.length)))
     let hope = false
     let redirects = 0
@@ -117,7 +117,7 @@ export async function callManagers<T>(options: CallManagersOptions, call: (link:
 
 /** Builds one error that groups the addresses by reason. The code comes from a peer that answered, if there was one. */
 function combinedError({ addresses, what }: CallManagersOptions, missed: ReadonlyMap<string, unknown>): unknown {
-  const unknown = addresses instanceof Seeds ? addresses.unknown : []
+  const unknown = addresses instanceof SeedResolver ? addresses.unknown : []
   const reasons = new Map<string, string[]>()
   const add = (reason: string, address: string): void => void reasons.set(reason, [...(reasons.get(reason) ?? []), address])
   for (const [address, error] of missed) add(without(address, messageOf(error)), address)

@@ -4,7 +4,7 @@ import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { isDisconnect } from '../../../base/retry.js'
 import { systemLookup, systemRandom } from '../../../base/system.js'
-import { invoke, kindOf, warnAbout } from '../../../base/user-code.js'
+import { invokeCallback, kindOf, warnAbout } from '../../../base/user-code.js'
 import { type DialOptions, evidenceOf, type Link, type LinkPool, type Transport } from '../../../overlay/transport/index.js'
 import {
   Credentials,
@@ -20,8 +20,8 @@ import {
 } from '../../../protocol/security/index.js'
 import { clientPool } from './client-pool.js'
 import { managersAsOf, requestCredential } from './join-requests.js'
-import type { ManagerChoice, ManagersInReach, OtherManager } from './manager-choice.js'
-import { Seeds } from './seeds.js'
+import type { ManagerSelector, ManagersInReach, OtherManager } from './manager-selector.js'
+import { SeedResolver } from './seeds.js'
 
 /** The dial timeout per address in the first and second pass. Setting up a link takes about five round trips. */
 const [promptMs, patientMs] = [2_000, 10_000]
@@ -62,7 +62,7 @@ export class ClientLinks implements ManagersInReach {
   #url: string
   readonly #reread: (() => Promise<string>) | undefined
   #target: Target
-  #seeds: Seeds
+  #seeds: SeedResolver
   /** The resolved addresses of the URL, plus manager addresses learned from workers. */
   #known: string[] = []
   #discovered: readonly string[] = []
@@ -82,7 +82,7 @@ export class ClientLinks implements ManagersInReach {
     this.#reread = reread
     this.#target = targetOf(url, clock)
     const { addresses, credentials } = this.#target
-    this.#seeds = new Seeds(addresses, systemLookup, clock)
+    this.#seeds = new SeedResolver(addresses, systemLookup, clock)
     this.#pool = clientPool(credentials, { clock, random: systemRandom, transport })
   }
 
@@ -145,7 +145,7 @@ export class ClientLinks implements ManagersInReach {
   }
 
   /** Keeps the addresses of all managers as fallbacks, until the client stops. Never rejects. */
-  async discoverManagers(choice: Pick<ManagerChoice, 'chosen'>): Promise<void> {
+  async discoverManagers(choice: Pick<ManagerSelector, 'chosen'>): Promise<void> {
     while (!this.stopping.aborted) {
       const link = choice.chosen ?? this.#current
       const named = link?.isUp === true ? await managersAsOf(link) : []
@@ -173,7 +173,7 @@ export class ClientLinks implements ManagersInReach {
 
   /** Takes the key and the addresses of a URL that has changed. */
   async #renew(): Promise<void> {
-    const url = await invoke('reread', () => this.#reread?.()).catch(() => undefined) // the peer is away, and other managers may accept the last key
+    const url = await invokeCallback('reread', () => this.#reread?.()).catch(() => undefined) // the peer is away, and other managers may accept the last key
     if (url === undefined || url === this.#url) return
     if (typeof url !== 'string') return warnAbout('reread', `returned ${kindOf(url)}; expected a URL as a string`)
     const next = targetOf(url, this.#clock)
@@ -182,7 +182,7 @@ export class ClientLinks implements ManagersInReach {
     credentials.replace(next.credentials.state)
     this.#url = url
     this.#target = { ...next, credentials }
-    this.#seeds = new Seeds(next.addresses, systemLookup, this.#clock)
+    this.#seeds = new SeedResolver(next.addresses, systemLookup, this.#clock)
   }
 
   async #dialNext(deadlineMs: number): Promise<Link> {

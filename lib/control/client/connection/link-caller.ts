@@ -25,13 +25,13 @@ import { callEnvelope, channelOf, isFoundInEveryRelease, streamEnvelope } from '
 import { WriteOrder } from './write-order.js'
 
 /** New calls no longer use a link: because its manager has failed, or because the leader responds faster. */
-export interface Move {
+export interface LinkSwitch {
   readonly from: Link
   readonly reason: 'failure' | 'speed'
 }
 
 /** Chooses the manager that receives calls. */
-export interface LinkChoice {
+export interface LinkSelector {
   /**
    * Returns a live link to a manager, replacing a lost link if necessary.
    * @throws ERR_SKEIN_UNREACHABLE and the handshake's rejections
@@ -42,13 +42,13 @@ export interface LinkChoice {
   /** Reports how long a successful call took. */
   onResponse?(link: Link, tookMs: number): void
   /** Returns an unsubscribe function. */
-  onMove?(observer: (move: Move) => void): () => void
+  onMove?(observer: (move: LinkSwitch) => void): () => void
 }
 
 export interface LinkCallerDeps {
   readonly clock: Clock
   readonly random: Random
-  readonly choice: LinkChoice
+  readonly choice: LinkSelector
   /** True for a client outside the cluster. If its call is forbidden to a worker, the peer that relayed it is that worker. */
   readonly isClient?: boolean
   /** Aborts when the links shut down. Retries then stop, so that no timer keeps the process alive. */
@@ -227,7 +227,7 @@ export class LinkCaller implements ControlCaller {
     if (cursor === undefined && !('isReopened' in traitsOf(method)))
       return yield* link.stream(wireNameOf(method), envelope, { ...(signal && { signal }) })
     const elsewhere = new AbortController()
-    let reason: Move['reason'] | undefined
+    let reason: LinkSwitch['reason'] | undefined
     const moveIfDue = (): void => {
       // Speed is not worth a gap. The stream stays until it has an exact position.
       if (reason === 'failure' || (reason === 'speed' && (cursor === undefined || cursor.isExact?.()))) elsewhere.abort()

@@ -6,7 +6,7 @@ import { messageOf } from '../../../base/errors.js'
 import { formatHostPort, parseHostPort } from '../../../base/host-port.js'
 
 /** Every address of a host; rejects when it has none. */
-export type Lookup = (host: string) => Promise<readonly string[]>
+export type HostLookup = (host: string) => Promise<readonly string[]>
 
 /** How long a DNS answer is cached. Pods and hosts change their addresses. */
 const lookupMs = 15_000
@@ -25,13 +25,13 @@ interface Entry {
   lookup: Promise<void> | undefined
 }
 
-export class Seeds {
+export class SeedResolver {
   readonly #clock: Clock
-  readonly #lookup: Lookup
+  readonly #lookup: HostLookup
   readonly #entries: readonly Entry[]
 
   /** @param seeds `host:port`, at least one. */
-  constructor(seeds: readonly string[], lookup: Lookup, clock: Clock) {
+  constructor(seeds: readonly string[], lookup: HostLookup, clock: Clock) {
     this.#lookup = lookup
     this.#clock = clock
     this.#entries = seeds.map((each) => ({

@@ -16,7 +16,7 @@ import type { ControlCaller } from '../../../protocol/contract/control.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import type { Change, Followed, FollowOptions, Goal, Progress } from '../../../protocol/contract/watch.js'
-import { readTasks, readTasksOfRemoved, type TaskReading } from '../read-tasks.js'
+import { readTasks, readTasksOfRemoved, type TaskListing } from '../read-tasks.js'
 import { awaitsPromotion } from './canary-wait.js'
 import {
   awaitsReports,
@@ -31,7 +31,7 @@ import {
 } from './progress.js'
 import { isAtWork } from './progress-modes.js'
 import { lastLines, lastOutput } from './rollout-end.js'
-import { evaluateService, type ServiceReading } from './service-reading.js'
+import { evaluateService, type ServiceObservation } from './service-observation.js'
 import { startFailureOf } from './start-failure.js'
 import { evaluateStopGoal } from './stop-wait.js'
 
@@ -73,7 +73,7 @@ interface PollResult {
  * Yields the progress of each goal. Every goal ends with `reached` or `failed`.
  * @throws {SkeinError} ERR_SKEIN_ABORTED
  */
-export async function* follow(
+export async function* followGoals(
   caller: ControlCaller,
   clock: Clock,
   goals: readonly Goal[],
@@ -138,7 +138,7 @@ class GoalTracker {
   /** A trial that may outlast `progressTimeoutMs`, and so is added to it. */
   #proofMs: number | undefined
   /** The last reading of the service's tasks, and until when it may serve again. */
-  #reading: { readonly tasks: TaskReading; readonly specVersion: number; readonly untilMs: number } | undefined
+  #reading: { readonly tasks: TaskListing; readonly specVersion: number; readonly untilMs: number } | undefined
   /** Since when the observed state has matched the goal. */
   #stableSinceMs: number | undefined
   #pollAtMs: number
@@ -291,7 +291,7 @@ class GoalTracker {
     }
   }
 
-  async #readService(goal: ServiceReading['goal']): Promise<PollResult> {
+  async #readService(goal: ServiceObservation['goal']): Promise<PollResult> {
     const service = await this.#caller.call('services.get', { ref: this.#id ?? goal.service }, this.#head())
     this.#id = service.id
     this.#awaitsCounts = fallsShort(service, goal)
@@ -353,7 +353,7 @@ class GoalTracker {
   }
 
   /** During a rollout the record decides, and the tasks are only shown. So a long list is read seldom. */
-  async #tasksOf({ id, rollout, desired, specVersion }: Service): Promise<TaskReading> {
+  async #tasksOf({ id, rollout, desired, specVersion }: Service): Promise<TaskListing> {
     const [last, nowMs] = [this.#reading, this.#clock.now()]
     if (isUnderWay(rollout) && last?.specVersion === specVersion && nowMs < last.untilMs) return last.tasks
     const tasks = await readTasks(this.#caller, { service: id }, this.#head)

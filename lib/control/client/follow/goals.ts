@@ -6,12 +6,12 @@ import type { Goal } from '../../../protocol/contract/watch.js'
 import { isHeldBack } from './canary-wait.js'
 
 /** `scale` also stands for a change of labels. Neither concerns the rollout. */
-export type ChangeKind = 'deploy' | 'scale' | 'restart'
+export type ServiceChangeKind = 'deploy' | 'scale' | 'restart'
 
 export type ServiceGoal = Extract<Goal, { type: 'converged' }>
 
 /** @param service As the change has returned it. */
-export function goalAfter(kind: ChangeKind, { id, specVersion, rollout, spec }: Service): ServiceGoal {
+export function goalAfter(kind: ServiceChangeKind, { id, specVersion, rollout, spec }: Service): ServiceGoal {
   return {
     type: 'converged',
     service: id,
@@ -22,11 +22,11 @@ export function goalAfter(kind: ChangeKind, { id, specVersion, rollout, spec }: 
 }
 
 /** The scale of a stopped service changes only the count for its next start, so there is nothing to wait for. */
-export function goalUnlessStopped(kind: ChangeKind, service: Service): ServiceGoal | undefined {
+export function goalUnlessStopped(kind: ServiceChangeKind, service: Service): ServiceGoal | undefined {
   return kind === 'scale' && service.stopped !== undefined ? undefined : goalAfter(kind, service)
 }
 
 /** Tells from the response to a write what it has changed. */
-export function kindOfWrite({ previous, spec }: Service): ChangeKind {
+export function kindOfWrite({ previous, spec }: Service): ServiceChangeKind {
   return previous !== undefined && isScaledOrRelabelled(previous, spec) ? 'scale' : 'deploy'
 }

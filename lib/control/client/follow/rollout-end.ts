@@ -14,10 +14,13 @@ const lastLinesMax = 20
 /** The failed task's node may be unreachable. The error is then reported without lines. */
 const linesWaitMs = 3_000
 
-export type Setback = 'superseded' | 'paused' | 'rolled-back'
+export type RolloutInterruption = 'superseded' | 'paused' | 'rolled-back'
 
 /** Why waiting is over without success. Pure. @param awaited The spec version that the caller wrote, if known. */
-export function setbackOf({ rollout }: Pick<Service, 'rollout'>, awaited: number | undefined): Setback | undefined {
+export function rolloutInterruptionOf(
+  { rollout }: Pick<Service, 'rollout'>,
+  awaited: number | undefined,
+): RolloutInterruption | undefined {
   if (rollout === undefined) return undefined
   const { phase, rollback, isDismissed } = rollout
   const requested = rollback?.isAutomatic ? rollback.from : rollout.specVersion
@@ -34,9 +37,9 @@ export async function failureOf(
   tasks: readonly Task[],
   { awaited, exhausted }: { readonly awaited: number | undefined; readonly exhausted: Task | undefined },
 ): Promise<SkeinError | undefined> {
-  const setback = setbackOf(service, awaited)
-  if (setback === 'superseded') return supersededError(service, awaited ?? 0)
-  if (setback !== undefined) return await failedRolloutError(caller, service, tasks)
+  const interruption = rolloutInterruptionOf(service, awaited)
+  if (interruption === 'superseded') return supersededError(service, awaited ?? 0)
+  if (interruption !== undefined) return await failedRolloutError(caller, service, tasks)
   const unpromoted = promotionError(service)
   if (unpromoted !== undefined) return unpromoted
   if (service.gate?.state === 'failed' && !isUnderWay(service.rollout) && !service.spec.mode?.schedule)

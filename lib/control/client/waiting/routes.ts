@@ -5,7 +5,7 @@ import type { Call } from '../../../protocol/contract/call.js'
 import { signalOf } from '../../../protocol/contract/call-options.js'
 import { routesWaitMs } from '../../../protocol/contract/routes.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
-import type { Calls } from '../calls.js'
+import type { ClientCalls } from '../calls.js'
 import type { Workflow } from '../workflow.js'
 
 /** A restart changes only tasks, so it has no routes to wait for. */
@@ -23,7 +23,7 @@ export async function awaitRoutes(flow: Workflow, services: readonly Service[], 
 
 /** Resolves with a warning unless the proxies have confirmed the routes in time, and all have their peers. Never rejects. */
 export async function unconfirmedRoutes(
-  { call }: Pick<Calls, 'call'>,
+  { call }: Pick<ClientCalls, 'call'>,
   services: readonly Service[],
   o: Call,
   changed: Changed = 'routes',

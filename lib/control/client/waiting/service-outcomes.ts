@@ -1,6 +1,6 @@
 /** Waits for changed services, and keeps what became of each, so that the result describes the end also after a failure. */
 
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { isOneOf, isSkeinError } from '../../../base/errors.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -99,7 +99,7 @@ export class ServiceOutcomes {
 
   async #readAgain(): Promise<void> {
     const { services } = this.#flow.cluster
-    const [limit, signal] = [limited(readsMax), AbortSignal.timeout(readWithinMs)]
+    const [limit, signal] = [limitConcurrency(readsMax), AbortSignal.timeout(readWithinMs)]
     const hasTime = (this.#flow.remainingMs ?? readWithinMs) >= readWithinMs
     const read = async ({ id, name }: Service): Promise<void> => {
       this.#services.set(name, await limit(() => services.get(id, hasTime ? this.#flow.call : { signal })))

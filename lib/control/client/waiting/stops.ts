@@ -4,13 +4,13 @@ import { preDeployLabels } from '../../../model/spec/one-off.js'
 import type { WaitingCall } from '../../../protocol/contract/call.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { NamedGoal, ServiceOutcome } from '../../../protocol/contract/waiting.js'
-import { type ClientDeps, waiting } from '../calls.js'
+import { type ClientDeps, waitingCallOptions } from '../calls.js'
 import { Workflow } from '../workflow.js'
 import { reachAll } from './goals.js'
 
 export async function stopService(deps: ClientDeps, ref: string, o: WaitingCall | undefined): Promise<Service> {
-  const flow = new Workflow(deps, 'services.stop', o, waiting.own)
-  const service = await deps.call('services.stop', { ref }, o, waiting)
+  const flow = new Workflow(deps, 'services.stop', o, waitingCallOptions.own)
+  const service = await deps.call('services.stop', { ref }, o, waitingCallOptions)
   if (service.cancelled) deps.warnings.ofResult(cancellationText(service), 'rollout', o)
   const [outcome] = o?.wait === true ? await awaitStops(flow, [service]) : []
   return outcome?.service ?? service

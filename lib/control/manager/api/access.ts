@@ -11,9 +11,9 @@ import type { View } from '../../../protocol/store/view.js'
 import type { ControlDeps } from './deps.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
-import { callerName, type Writer } from './writer.js'
+import { type CommandWriter, callerName } from './writer.js'
 
-export function accessHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof accessMethods> {
+export function accessHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<keyof typeof accessMethods> {
   const view = () => deps.store.view()
   /** Keys that are created at the same time share the new anchor. */
   let newest: { readonly root: string; readonly anchor: Promise<KeyAnchor> } | undefined

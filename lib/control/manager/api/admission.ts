@@ -6,7 +6,7 @@ import { BoundedQueue } from '../../../base/async/bounded-queue.js'
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
-import { real } from '../../../base/timers.js'
+import { realTimers } from '../../../base/timers.js'
 
 /** Replicating and answering the calls takes about three times as long again, which still fits between two heartbeats. */
 const sliceMs = 25
@@ -20,7 +20,7 @@ interface Waiting {
   readonly waitMs: number
 }
 
-export class Admission {
+export class CallAdmission {
   readonly #clock: Pick<Clock, 'now'>
   readonly #waiting = new BoundedQueue<Waiting>(waitingMax, 'refuse')
   #started = 0
@@ -52,7 +52,7 @@ export class Admission {
   #start(): void {
     if (this.#started++ > 0) return
     this.#sliceEndMs = this.#clock.now() + sliceMs
-    real.setImmediate(() => void this.#nextTick())
+    realTimers.setImmediate(() => void this.#nextTick())
   }
 
   async #nextTick(): Promise<void> {

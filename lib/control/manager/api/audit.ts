@@ -6,12 +6,12 @@ import type { AuditEntry, auditMethods } from '../../../protocol/contract/insigh
 import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Handlers } from './handlers.js'
-import type { Writer } from './writer.js'
+import type { CommandWriter } from './writer.js'
 
 /** Entries in one response: a few hundred KiB. */
 const pageEntries = 1_000
 
-export function auditHandlers(view: () => View, { submit }: Writer): Handlers<keyof typeof auditMethods> {
+export function auditHandlers(view: () => View, { submit }: CommandWriter): Handlers<keyof typeof auditMethods> {
   return {
     'audit.list': async ({ after, sinceMs }, { principal, namespace, isClusterWide }) => {
       const isTenant = confinedNamespaceOf(principal) !== undefined

@@ -6,11 +6,11 @@ import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
 import type { statusMethods } from '../../../protocol/contract/status.js'
 import type { ControlDeps } from './deps.js'
 import type { Handlers } from './handlers.js'
-import type { Writer } from './writer.js'
+import type { CommandWriter } from './writer.js'
 
 export function clusterHandlers(
   deps: ControlDeps,
-  { once }: Writer,
+  { once }: CommandWriter,
 ): Handlers<keyof typeof statusMethods | keyof typeof authorityMethods> {
   return {
     status: async () => deps.status(),

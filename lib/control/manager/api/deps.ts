@@ -18,10 +18,10 @@ import type { Why } from '../../../protocol/contract/tasks.js'
 import type { Sealed } from '../../../protocol/store/backup-rule.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { QueuePosition } from '../../../scheduler/index.js'
-import type { Survey } from '../dials/survey.js'
-import type { Engines } from '../engines/engines.js'
+import type { DialSurvey } from '../dials/survey.js'
+import type { NodeEngines } from '../engines/engines.js'
 import type { Features } from '../feature.js'
-import type { Proxies } from '../proxies.js'
+import type { NodeProxies } from '../proxies.js'
 import type { LiveClusterState } from './present/present.js'
 
 export interface ControlDeps extends LiveClusterState {
@@ -30,9 +30,9 @@ export interface ControlDeps extends LiveClusterState {
   readonly clock: Clock
   readonly store: Store
   readonly logger: Logger
-  readonly engines: Engines
-  readonly proxies: Proxies
-  readonly survey: Survey
+  readonly engines: NodeEngines
+  readonly proxies: NodeProxies
+  readonly survey: DialSurvey
   /** How long a call waits for a leader before it fails. Covers several elections. */
   readonly leaderWaitMs: number
   status(): Status

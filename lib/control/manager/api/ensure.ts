@@ -14,16 +14,16 @@ import type { View } from '../../../protocol/store/view.js'
 import type { ControlDeps } from './deps.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { presentService, withWarnings } from './present/present.js'
-import type { Writer } from './writer.js'
+import type { CommandWriter } from './writer.js'
 
-type ServiceWrites = (submit: Writer['submit']) => Handlers<'services.create' | 'services.replace'>
+type ServiceWrites = (submit: CommandWriter['submit']) => Handlers<'services.create' | 'services.replace'>
 
 /** Identical callers need one retry. Each further retry means that a different spec was written meanwhile. */
 const retriesMax = 10
 
 export function ensureHandler(
   deps: Pick<ControlDeps, 'store' | 'linearizable'>,
-  submit: Writer['submit'],
+  submit: CommandWriter['submit'],
   writesOver: ServiceWrites,
 ): Handlers<'services.ensure'> {
   const attempt = async ({ spec, restrictedTo }: Params<'services.ensure'>, context: CallContext): Promise<Service> => {

@@ -7,7 +7,7 @@ export function byName(a: { readonly name: string }, b: { readonly name: string 
 }
 
 /** True if the object matches the filter's name prefix and has all its labels. */
-export function fits(
+export function matchesListFilter(
   { name, labels = {} }: { readonly name: string; readonly labels?: Readonly<Record<string, string>> | undefined },
   filter: Filter,
 ): boolean {

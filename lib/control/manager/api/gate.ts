@@ -15,14 +15,14 @@ import {
 } from '../../../protocol/contract/control.js'
 import { isOperator, type Principal } from '../../../protocol/contract/principal.js'
 import { readParams } from '../../../protocol/contract/read-params.js'
-import type { Admission } from './admission.js'
+import type { CallAdmission } from './admission.js'
 import type { ControlServer } from './control-server.js'
 import { visibilityOf } from './visibility.js'
 
 export interface ApiGateDeps {
   /** Undefined on a worker, and while a manager starts. */
   server(): ControlServer | undefined
-  readonly admission: Admission
+  readonly admission: CallAdmission
   /** Passes a call on to a manager, whose gate checks it again. */
   readonly relay: ControlCaller
   /** Routes the calls of this process, which may switch between its own manager and the relay. */
@@ -30,7 +30,7 @@ export interface ApiGateDeps {
 }
 
 /** Where a call comes from: this process, a link, or a manager that takes this peer for the leader. */
-export type Origin = 'process' | 'link' | 'forwarded'
+export type CallOrigin = 'process' | 'link' | 'forwarded'
 
 export class ApiGate {
   readonly #deps: ApiGateDeps
@@ -41,7 +41,7 @@ export class ApiGate {
 
   /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_FORBIDDEN, and the method's own errors */
   async call<M extends UnaryMethod>(
-    origin: Origin,
+    origin: CallOrigin,
     method: M,
     input: unknown,
     requested: CallHead & { readonly principal: Principal },
@@ -69,7 +69,7 @@ export class ApiGate {
 
   /** Throws as `call` does, when the stream is first read. */
   async *stream<M extends StreamMethod>(
-    origin: Origin,
+    origin: CallOrigin,
     method: M,
     input: unknown,
     signal: AbortSignal | undefined,
@@ -89,7 +89,7 @@ export class ApiGate {
   }
 
   /** The first manager that a call reaches records its rejection, also one that comes from the leader. */
-  #auditorOf(origin: Origin): ControlServer['audit'] | undefined {
+  #auditorOf(origin: CallOrigin): ControlServer['audit'] | undefined {
     return origin === 'forwarded' ? undefined : this.#deps.server()?.audit
   }
 

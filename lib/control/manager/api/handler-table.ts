@@ -19,7 +19,7 @@ import { taskAddresses } from './task-addresses.js'
 import { taskContainers } from './task-containers.js'
 import { taskHandlers } from './tasks.js'
 import { watch } from './watch.js'
-import { type Writer, writerOf } from './writer.js'
+import { type CommandWriter, writerOf } from './writer.js'
 
 /** The handlers of all methods that the core leaves to the features. */
 export type FeatureHandlers = Handlers<Exclude<AnyMethod, keyof ReturnType<typeof coreHandlers>>>
@@ -29,7 +29,7 @@ export function coreHandlers(deps: ControlDeps) {
   const view = () => store.view()
   const writer = writerOf(store)
   const silence = () => deps.features().offers.unrecordedSilence()
-  const servicesOver = (submit: Writer['submit']) => serviceHandlers(deps, { ...writer, submit })
+  const servicesOver = (submit: CommandWriter['submit']) => serviceHandlers(deps, { ...writer, submit })
   return {
     ...accessHandlers(deps, writer),
     ...clusterHandlers(deps, writer),

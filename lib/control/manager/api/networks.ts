@@ -1,6 +1,6 @@
 /** The RPC methods for networks. */
 
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { checkLabels } from '../../../model/nodes/check-node.js'
 import { checkedNote } from '../../../model/object-note.js'
 import { checkRoutedPool } from '../../../model/routed/network.js'
@@ -14,16 +14,16 @@ import { rejectTakenName } from '../../../protocol/store/resources/network/ops.j
 import type { View } from '../../../protocol/store/view.js'
 import { within } from '../../../protocol/store/within.js'
 import type { ControlDeps } from './deps.js'
-import { byName, fits } from './filter.js'
+import { byName, matchesListFilter } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { presentNetwork } from './present/present.js'
 import { awaitNodeReports, chooseSubnets, presentRouting, surveyFor } from './routed-networks.js'
-import type { Writer } from './writer.js'
+import type { CommandWriter } from './writer.js'
 
 type NetworkMethod = keyof typeof networkMethods
 
-export function networkHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<NetworkMethod> {
+export function networkHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<NetworkMethod> {
   const view = (): View => deps.store.view()
   const present = (ref: string, visibility: Visibility): Network => {
     const network = findNetwork(within(view(), visibility), ref)
@@ -31,7 +31,7 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
     return { ...presentNetwork(view(), network), ...(routed && { routing: presentRouting(view(), routed) }) }
   }
   /** Two concurrent creations could otherwise choose the same subnet, and the second would fail. */
-  const oneAtATime = limited(1)
+  const oneAtATime = limitConcurrency(1)
   const createRouted = async (op: Extract<Op, { op: 'network.create' }>, context: CallContext): Promise<void> => {
     rejectTakenName(view(), op.name, op.namespace)
     const ofHosts = await surveyFor(deps, [op], context)
@@ -68,7 +68,7 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
     },
     'networks.get': async ({ ref }, context) => present(ref, context),
     'networks.list': async ({ filter }, context) => {
-      const found = [...within(view(), context).networks()].filter((network) => fits(network, filter)).sort(byName)
+      const found = [...within(view(), context).networks()].filter((network) => matchesListFilter(network, filter)).sort(byName)
       return { items: found.map((network) => presentNetwork(view(), network)), version: view().version, stale: false }
     },
     'networks.remove': async ({ ref }, context) =>

@@ -9,19 +9,19 @@ import { drainOps, rejectDrainOverBudget, shutdownProgress } from '../../orchest
 import { checkDiallable, checkOthersLinked } from '../dials/guards.js'
 import { checkHosts } from '../engines/check-hosts.js'
 import { checkPromotable } from '../members/quorum-guard.js'
-import { retire } from '../members/retire.js'
+import { retireManager } from '../members/retire.js'
 import type { ControlDeps } from './deps.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { type LiveClusterState, presentNode, withOwnTasks } from './present/present.js'
-import type { Writer } from './writer.js'
+import type { CommandWriter } from './writer.js'
 
 /** Longer node lists omit the health fields of workers, so that the largest allowed cluster still fits in one message. */
 const fullLoadsMax = 5_000
 
 type NodeMethod = keyof typeof nodeMethods
 
-export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<NodeMethod> {
+export function nodeHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<NodeMethod> {
   const { clock, store, survey } = deps
   /** Asked once for each response. */
   const liveState = (): LiveClusterState => ({ ...deps, isSilent: deps.features().offers.unrecordedSilence() })
@@ -40,7 +40,7 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handl
       await checkOthersLinked(deps, view(), record)
       const endMs = clock.now() + context.deadlineMs
       // Use less than the caller's deadline, so that the caller receives the outcome.
-      await retire(deps, record, { ...context, deadlineMs: Math.ceil(context.deadlineMs * 0.9) })
+      await retireManager(deps, record, { ...context, deadlineMs: Math.ceil(context.deadlineMs * 0.9) })
       await submit([{ op: 'node.remove', id: record.id }], { ...context, deadlineMs: Math.max(1, endMs - clock.now()) })
     })
   return {

@@ -16,15 +16,15 @@ import type { Filter } from '../../../protocol/contract/objects.js'
 import { findConfig, findSecret } from '../../../protocol/store/index.js'
 import { within } from '../../../protocol/store/within.js'
 import type { ControlDeps } from './deps.js'
-import { byName, fits } from './filter.js'
+import { byName, matchesListFilter } from './filter.js'
 import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { ownCopy } from './present/present.js'
-import type { Writer } from './writer.js'
+import type { CommandWriter } from './writer.js'
 
 type PayloadMethod = keyof typeof payloadMethods
 
-export function payloadHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<PayloadMethod> {
+export function payloadHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<PayloadMethod> {
   const { store, sealSecret: seal, openSecret: open } = deps
   const view = () => store.view()
   const secretOf = (ref: string, visibility: Visibility): SecretRecord => findSecret(within(view(), visibility), ref)
@@ -34,7 +34,7 @@ export function payloadHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
     filter: Filter,
     present: (row: Row) => Item,
   ) => {
-    const found = [...rows].filter((each) => fits(each, filter)).sort(byName)
+    const found = [...rows].filter((each) => matchesListFilter(each, filter)).sort(byName)
     return { items: found.map(present), version: view().version, stale: false }
   }
   return {

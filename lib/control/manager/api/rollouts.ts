@@ -30,11 +30,11 @@ import { rejectEndState } from './present/end-state.js'
 import { presentService, withWarnings } from './present/present.js'
 import { presentVersions } from './present/present-rollout.js'
 import { withChanges } from './present/version-changes.js'
-import type { Writer } from './writer.js'
+import type { CommandWriter } from './writer.js'
 
 type RolloutMethod = keyof typeof rolloutMethods
 
-export function rolloutHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<RolloutMethod> {
+export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<RolloutMethod> {
   const { store, clock } = deps
   const view = () => store.view()
   const find = (ref: string, visibility: Visibility) => findService(within(view(), visibility), ref)

@@ -29,17 +29,17 @@ import { within } from '../../../protocol/store/within.js'
 import { dependenciesIn, newDeploy, newTry, rejectUpdateOverBudget, startOps, wakeOps } from '../../orchestrator/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import type { ControlDeps } from './deps.js'
-import { byName, fits } from './filter.js'
+import { byName, matchesListFilter } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { containerWarnings } from './present/container-warnings.js'
 import { presentService, withWarnings } from './present/present.js'
 import { withRequests } from './present/present-rollout.js'
-import { callerName, stackOps, submissionOf, type Writer } from './writer.js'
+import { type CommandWriter, callerName, stackOps, submissionOf } from './writer.js'
 
 type ServiceMethod = Exclude<keyof typeof serviceMethods, 'services.ensure'>
 
-export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<ServiceMethod> {
+export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<ServiceMethod> {
   const { store, endpoints } = deps
   const hooks = () => deps.features().offers
   const view = () => store.view()
@@ -67,7 +67,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
       return withRequests(presentService(view(), record, hooks().unrecordedSilence()), record, hooks().trafficOf(record.id))
     },
     'services.list': async ({ filter }, context) => {
-      const found = [...within(view(), context).services()].filter(({ spec }) => fits(spec, filter))
+      const found = [...within(view(), context).services()].filter(({ spec }) => matchesListFilter(spec, filter))
       const isSilent = hooks().unrecordedSilence()
       return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each, isSilent)))
     },

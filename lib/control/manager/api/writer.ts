@@ -9,14 +9,14 @@ import type { Store } from '../../../protocol/store/store.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { CallContext } from './handlers.js'
 
-export interface Writer {
+export interface CommandWriter {
   /** Replicates the operations as one command and returns its version. */
   submit(ops: readonly Op[], context: CallContext): Promise<number>
   /** Runs `action` unless this request was already executed. A retried removal would otherwise fail to find its object. */
   once(context: CallContext, action: () => Promise<unknown>): Promise<null>
 }
 
-export function writerOf(store: Store): Writer {
+export function writerOf(store: Store): CommandWriter {
   return {
     submit: (ops, context) =>
       store.submit(fenced(store.view(), ops, context), submissionOf(context)).then(({ version }) => version),
@@ -53,7 +53,7 @@ export function stackOps(
 }
 
 /** For a write that only repeats what the cluster has. An overtaken deploy may still find the stack equal to its files. */
-export function unfenced({ deploy: _, ...context }: CallContext): CallContext {
+export function withoutDeployFence({ deploy: _, ...context }: CallContext): CallContext {
   return context
 }
 

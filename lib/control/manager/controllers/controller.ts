@@ -27,10 +27,10 @@ export interface ControllerSpec {
   readonly gatherMs?: number
   /** The pause after an error. It grows while a fault repeats. Default 1 s. */
   readonly retryMs?: number
-  round(round: Round): Next | Promise<Next>
+  round(round: ControllerRound): NextRound | Promise<NextRound>
 }
 
-export interface Round extends Pick<ControllerLoop, 'signal' | 'submit' | 'spawn'> {
+export interface ControllerRound extends Pick<ControllerLoop, 'signal' | 'submit' | 'spawn'> {
   readonly view: View
   /** The shortest pause that was asked for before this round. */
   readonly waitedMs: number
@@ -38,7 +38,7 @@ export interface Round extends Pick<ControllerLoop, 'signal' | 'submit' | 'spawn
 
 /** The next round follows after `againMs` or an earlier change, after `restMs` whatever changes, or else only after a change. */
 // biome-ignore lint/suspicious/noConfusingVoidType: a round may end without a return statement
-export type Next = { readonly againMs?: number | undefined; readonly restMs?: number } | undefined | void
+export type NextRound = { readonly againMs?: number | undefined; readonly restMs?: number } | undefined | void
 
 /** Rounds never overlap, and any number of changes during a round cause one more. */
 export function controllerLoop(deps: ControllerDeps, spec: ControllerSpec): ControllerLoop {
@@ -174,7 +174,7 @@ export class ControllerLoop implements Controller {
     this.#isResting = false
   }
 
-  readonly #roundEnded = (next: Next): void => {
+  readonly #roundEnded = (next: NextRound): void => {
     this.#recordSuccess()
     this.#plan(next)
   }
@@ -185,7 +185,7 @@ export class ControllerLoop implements Controller {
     this.#plan(this.health.isRepeating ? { restMs: pauseMs } : { againMs: pauseMs })
   }
 
-  #plan(next: Next): void {
+  #plan(next: NextRound): void {
     const { restMs, againMs = restMs } = next ?? {}
     this.#round = undefined
     if (restMs !== undefined) this.#forgetWakes()

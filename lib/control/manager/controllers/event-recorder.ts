@@ -11,7 +11,7 @@ import type { View } from '../../../protocol/store/view.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
 import type { ControlDeps } from '../api/deps.js'
 import { serviceNameOf } from '../api/present/present.js'
-import { type ControllerDeps, type ControllerLoop, controllerLoop, type Next, type Round } from './controller.js'
+import { type ControllerDeps, type ControllerLoop, type ControllerRound, controllerLoop, type NextRound } from './controller.js'
 
 interface EventRecorderDeps extends ControllerDeps, Pick<ControlDeps, 'agentLogs'> {
   readonly node: string
@@ -92,7 +92,7 @@ export class EventRecorder {
     return levelOf(this.#deps.store.view().cluster) >= 3
   }
 
-  async #round({ view, signal }: Round): Promise<Next> {
+  async #round({ view, signal }: ControllerRound): Promise<NextRound> {
     const { node, term } = this.#deps
     if (this.#isSupported && !this.#isElectionRecorded) {
       this.#isElectionRecorded = true

@@ -1,5 +1,5 @@
 import type { JoinServer } from '../joining/join-server.js'
-import { type ControllerDeps, controllerLoop, type Next } from './controller.js'
+import { type ControllerDeps, controllerLoop, type NextRound } from './controller.js'
 import type { Controller } from './leadership.js'
 
 /** The longest time between checks. Timers pause while a host is suspended, but the wall clock advances. */
@@ -9,7 +9,7 @@ const checkIntervalMs = 60_000
 export function keyringController(deps: ControllerDeps, join: Pick<JoinServer, 'rotationDueInMs' | 'rotateKeyring'>): Controller {
   /** The deadline of the next rotation on the monotonic clock. Setting the wall clock back must not postpone a rotation. */
   let dueMs = Number.POSITIVE_INFINITY
-  const rotate = async (): Promise<Next> => {
+  const rotate = async (): Promise<NextRound> => {
     await join.rotateKeyring()
     dueMs = Number.POSITIVE_INFINITY
     return { againMs: 0 }

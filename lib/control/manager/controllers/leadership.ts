@@ -13,7 +13,7 @@ export interface Controller {
  * Starts the controllers in order on gaining leadership, and stops them in reverse on losing it. One term's controllers all stop before
  * the next term's controllers start, however quickly leadership changes.
  */
-export class Leadership {
+export class LeadershipRunner {
   readonly #make: (term: number) => readonly Controller[]
   readonly #onError: (error: unknown) => void
   readonly #begun: (term: number) => void

@@ -10,13 +10,20 @@ import type { Op } from '../../../protocol/store/command.js'
 import type { Store } from '../../../protocol/store/index.js'
 import { portWaitOf } from '../../../protocol/store/resources/service/port-wait.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
-import { type Arrival, arrivalOps, arrivalsOf, opsAfterProbe, type PortProbe, portProbeOf } from '../../orchestrator/index.js'
-import type { Proxies } from '../proxies.js'
-import { type ControllerDeps, type ControllerLoop, controllerLoop, type Next, type Round } from './controller.js'
+import {
+  type ArrivingTask,
+  arrivalOps,
+  arrivalsOf,
+  opsAfterProbe,
+  type PortProbe,
+  portProbeOf,
+} from '../../orchestrator/index.js'
+import type { NodeProxies } from '../proxies.js'
+import { type ControllerDeps, type ControllerLoop, type ControllerRound, controllerLoop, type NextRound } from './controller.js'
 
 interface PortWatchDeps extends ControllerDeps {
   readonly store: ControllerDeps['store'] & Pick<Store, 'time'>
-  readonly proxies: Pick<Proxies, 'call'>
+  readonly proxies: Pick<NodeProxies, 'call'>
 }
 
 /** Changes within this time share one scan of the tasks. A longer time delays the first probe. */
@@ -62,7 +69,7 @@ export class PortWatch {
   }
 
   /** A stop does not wait for probes under way. A service stays due while its last job is still ending, and after an error. */
-  #round({ spawn, signal }: Round): Next {
+  #round({ spawn, signal }: ControllerRound): NextRound {
     for (const id of this.#due)
       spawn(id, async () => {
         this.#due.delete(id)
@@ -96,7 +103,7 @@ export class PortWatch {
     await this.#write(opsAfterProbe(this.#deps.store.view(), probe, problems))
   }
 
-  async #probeArrivals(service: Service, arrivals: readonly Arrival[]): Promise<void> {
+  async #probeArrivals(service: Service, arrivals: readonly ArrivingTask[]): Promise<void> {
     const problems = await Promise.all(arrivals.map(({ task, ports }) => this.#problemOf(task, ports)))
     const accepting = arrivals.flatMap(({ task }, at) => (problems[at] === undefined ? task : []))
     await this.#write(arrivalOps(this.#deps.store.view(), service, accepting))

@@ -4,10 +4,10 @@ import { describeCut, dialRemedy } from '../../../model/nodes/dials.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { type Load, overloadRemedy } from '../../../model/nodes/overload.js'
 import type { View } from '../../../protocol/store/view.js'
-import type { Survey } from './survey.js'
+import type { DialSurvey } from './survey.js'
 
 interface GuardDeps {
-  readonly survey: Survey
+  readonly survey: DialSurvey
   load(node: string): Load | undefined
 }
 

@@ -1,6 +1,6 @@
 /** Has the nodes try each other's addresses. The leader runs the survey, and sends its results to the other hubs. */
 import * as v from 'valibot'
-import { everyShared } from '../../../base/async/rounds.js'
+import { everyShared } from '../../../base/async/shared-intervals.js'
 import type { Clock } from '../../../base/clock.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { softwareOf } from '../../../model/level.js'
@@ -29,8 +29,8 @@ import {
 } from '../../../protocol/contract/peers/dials.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import type { Store } from '../../../protocol/store/index.js'
-import { joined } from '../problem-context.js'
-import { DialBook } from './book.js'
+import { joinNonEmpty } from '../problem-context.js'
+import { DialResults } from './results.js'
 
 export interface SurveyDeps {
   readonly node: string
@@ -55,9 +55,9 @@ const freshMax = 32
 /** The rest of a report's deadline is left for the caller's other checks. */
 const shareOfDeadline = 0.6
 
-export class Survey {
+export class DialSurvey {
   readonly #deps: SurveyDeps
-  readonly #book = new DialBook()
+  readonly #results = new DialResults()
   #hubs: readonly Node[] = []
   /** The voters that the book knows. Undefined once a node has changed. */
   #followed: string | undefined
@@ -77,8 +77,8 @@ export class Survey {
       }),
       // A restart need not change the record, and the new process knows no results.
       pool.observe((event) => {
-        if (event.type === 'up' && (this.#book.isHub(event.node) || this.#book.failures(event.node) > 0))
-          this.#book.hurry(event.node)
+        if (event.type === 'up' && (this.#results.isHub(event.node) || this.#results.failures(event.node) > 0))
+          this.#results.hurry(event.node)
       }),
     ]
   }
@@ -87,15 +87,15 @@ export class Survey {
     for (const undo of this.#undo.splice(0)) undo()
   }
 
-  get book(): DialBook {
+  get book(): DialResults {
     const voters = this.#deps.voters()
-    if (this.#followed === voters.join()) return this.#book
+    if (this.#followed === voters.join()) return this.#results
     this.#followed = voters.join()
     const nodes = [...this.#deps.store.view().nodes()]
     const standbys = nodes.filter(({ id, role, state }) => role === 'manager' && state !== 'down' && !voters.includes(id))
     this.#hubs = [...nodes.filter(({ id }) => voters.includes(id)), ...standbys].slice(0, Math.max(hubsMax, voters.length))
-    this.#book.follow(nodes, this.#hubs)
-    return this.#book
+    this.#results.follow(nodes, this.#hubs)
+    return this.#results
   }
 
   /** Takes the leader's results. */
@@ -106,12 +106,12 @@ export class Survey {
   quorum(): Status['quorum'] {
     const [voters, responsive] = [this.#deps.voters(), this.#deps.responsive()]
     // Every status asks, so this does not wait for the book to follow the records.
-    const { cut, unknown } = evaluatePairs(voters, this.#book.notable)
+    const { cut, unknown } = evaluatePairs(voters, this.#results.notable)
     const working = this.#working()
     const mayLose = Math.max(0, failureTolerance(voters.length, working, cut))
     const nameOf = (id: string): string => this.#deps.store.view().node(id)?.name ?? id
     const stalled = responsive.filter((id) => !working.includes(id)).map(nameOf)
-    const why = joined(stalled.length > 0 && describeStall(stalled), cut.length > 0 && describeCut(cut, nameOf))
+    const why = joinNonEmpty(stalled.length > 0 && describeStall(stalled), cut.length > 0 && describeCut(cut, nameOf))
     return {
       voters: voters.length,
       reachable: responsive.length,
@@ -137,7 +137,7 @@ export class Survey {
 
   /** Whether this manager's dial of the address failed while its node ran. A refusal there is then no sign of death. */
   isClosed(address: string): boolean {
-    return this.#book.notable.some((dial) => dial.address === address && dial.from === this.#deps.node && isFailed(dial))
+    return this.#results.notable.some((dial) => dial.address === address && dial.from === this.#deps.node && isFailed(dial))
   }
 
   /** Dials now. Beside a leader of an older release this manager does so itself, because that is when upgrades ask. */
@@ -203,10 +203,10 @@ export class Survey {
     const results = targets.map(async ({ id: to, address }, at) => {
       const result = response?.[at] ?? undefined
       const isKnown = result !== undefined && (!result.fault || ((await this.#isResponsive(to)) && processOf(to) === before[at]))
-      if (isKnown) this.#book.record({ from, to, address, ...result })
-      else this.#book.forgetSuccess(from, to)
+      if (isKnown) this.#results.record({ from, to, address, ...result })
+      else this.#results.forgetSuccess(from, to)
       // The first link to a new node may have come up meanwhile.
-      if (!isKnown && processOf(to) !== before[at]) this.#book.hurry(this.#book.isHub(to) ? from : to)
+      if (!isKnown && processOf(to) !== before[at]) this.#results.hurry(this.#results.isHub(to) ? from : to)
       return isKnown
     })
     return !(await Promise.all(results)).includes(false)
@@ -220,8 +220,8 @@ export class Survey {
     const status = await forward(from, 'status', {}, head).catch(() => undefined)
     for (const { id: to, address } of hubs) {
       const isLinked = to === self || (status?.quorum.reachable ?? 0) >= responsive().length
-      if (status === undefined || !responsive().includes(to)) this.#book.forgetSuccess(from, to)
-      else this.#book.record({ from, to, address, isInferred: true, ...(!isLinked && { fault: 'a link is missing' }) })
+      if (status === undefined || !responsive().includes(to)) this.#results.forgetSuccess(from, to)
+      else this.#results.record({ from, to, address, isInferred: true, ...(!isLinked && { fault: 'a link is missing' }) })
     }
     return status !== undefined
   }
@@ -248,11 +248,11 @@ export class Survey {
 
   #resultsFor(node: string): Pick<DialRequest, 'own' | 'dials'> {
     if (!this.#leads) return {}
-    const dial = this.#book.dialOf(node)
+    const dial = this.#results.dialOf(node)
     const isDiallable = dial?.fault === undefined
     return {
-      ...(dial && { own: { isDiallable, except: isDiallable ? [] : this.#book.undiallable() } }),
-      ...(this.#deps.store.view().node(node)?.role === 'manager' && { dials: [...this.#book.notable] }),
+      ...(dial && { own: { isDiallable, except: isDiallable ? [] : this.#results.undiallable() } }),
+      ...(this.#deps.store.view().node(node)?.role === 'manager' && { dials: [...this.#results.notable] }),
     }
   }
 

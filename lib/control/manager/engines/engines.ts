@@ -17,12 +17,12 @@ import { bytes, count } from '../../../protocol/contract/schemas.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { EngineCalls, EngineMethod } from '../../../runtime/drivers/engine-store.js'
 
-export interface EngineRequest {
+export interface NodeEngineRequest {
   readonly method: EngineMethod
   readonly params: object
 }
 
-export type SendToEngine = (node: string, request: EngineRequest, deadlineMs: number, signal: AbortSignal) => Promise<unknown>
+export type SendToEngine = (node: string, request: NodeEngineRequest, deadlineMs: number, signal: AbortSignal) => Promise<unknown>
 
 export interface EngineResponse<M extends EngineMethod> {
   readonly node: Node
@@ -188,7 +188,7 @@ const responseSchemas: { readonly [M in EngineMethod]: v.GenericSchema<unknown, 
 }
 
 /** The leader's access to the container engines of the nodes. */
-export class Engines {
+export class NodeEngines {
   readonly #view: () => View
   readonly #clock: Clock
   readonly #send: SendToEngine

@@ -7,7 +7,7 @@ import type { View } from '../../../protocol/store/view.js'
 import { supersededAdvice } from './superseded-key.js'
 
 /** Returns the reason to refuse the link, if there is one. */
-export function admit(view: View, { node, role, key }: Identity, version: number): SkeinError | undefined {
+export function admitLink(view: View, { node, role, key }: Identity, version: number): SkeinError | undefined {
   if (role === 'manager') {
     const tooOld = oldManagerRejection(view.cluster, version)
     if (tooOld !== undefined) return tooOld

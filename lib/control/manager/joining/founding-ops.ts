@@ -3,12 +3,12 @@ import { releaseLevel } from '../../../base/version.js'
 import { defaultClusterSettings } from '../../../model/cluster.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { type LevelOpInput, levelOp } from '../controllers/level-op.js'
-import type { Founding } from '../options.js'
+import type { FoundingRecords } from '../options.js'
 import { certificateFields } from './join-server.js'
 
 export function foundingOps(
   cluster: string,
-  { access, members }: Founding,
+  { access, members }: FoundingRecords,
   fields: Pick<LevelOpInput, 'wallMs' | 'expect'>,
 ): readonly Op[] {
   const isEphemeral = members.some((member) => member.isEphemeral === true)

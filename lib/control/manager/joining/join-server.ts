@@ -1,5 +1,5 @@
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
-import { below, type Random } from '../../../base/random.js'
+import { type Random, randomBelow } from '../../../base/random.js'
 import { type Cluster, isNodeRejected, rejectedNodes } from '../../../model/cluster.js'
 import type { RequestIdentity } from '../../../model/command.js'
 import { levelOf } from '../../../model/level.js'
@@ -393,7 +393,7 @@ export class JoinServer implements JoinApi {
 
   #newRaftId(): number {
     for (;;) {
-      const id = 1 + below(this.#deps.random, raftIdBound)
+      const id = 1 + randomBelow(this.#deps.random, raftIdBound)
       if (!this.#deps.raftIdTaken(id)) return id
     }
   }

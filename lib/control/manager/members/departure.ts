@@ -10,7 +10,7 @@ import type { CallHead } from '../../../protocol/contract/call.js'
 import type { Params } from '../../../protocol/contract/control.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { RaftRunner } from '../../../raft/runner/index.js'
-import type { Membership } from '../../dispatcher/index.js'
+import type { MembershipView } from '../../dispatcher/index.js'
 import type { FeatureDeps } from '../feature-list.js'
 import type { RaftLinks } from '../replica/raft-links.js'
 import { resignLevel } from './own-vote.js'
@@ -21,7 +21,7 @@ export interface DepartureDeps extends Pick<FeatureDeps, 'clock' | 'features' | 
   readonly raft: Pick<RaftRunner, 'status' | 'transferLeadership' | 'changeConf'>
   readonly links: Pick<RaftLinks, 'nodeOf'>
   readonly pool: Pick<LinkPool, 'link' | 'observe'>
-  readonly membership: Pick<Membership, 'member' | 'observe'> | undefined
+  readonly membership: Pick<MembershipView, 'member' | 'observe'> | undefined
   readonly store: Pick<Store, 'view' | 'submit'>
   /** The leader, if it is reachable. */
   leaderNode(): string | undefined

@@ -5,7 +5,7 @@ import type { Node } from '../../../model/nodes/node.js'
 import type { ConfState } from '../../../raft/core/state.js'
 import { mayRemoveVoter } from './roles.js'
 
-export interface QuorumView {
+export interface QuorumGuardView {
   /** The node id of the leader, which runs these checks. */
   readonly leader: string
   readonly conf: ConfState
@@ -16,7 +16,7 @@ export interface QuorumView {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function checkRemovable({ id, name, role, raftId }: Node, { leader, conf, reachable }: QuorumView): void {
+export function checkRemovable({ id, name, role, raftId }: Node, { leader, conf, reachable }: QuorumGuardView): void {
   if (role !== 'manager' || raftId === undefined) return
   if (id === leader) {
     throw new SkeinError(
@@ -38,7 +38,7 @@ const moreVoters =
   'one manager is to vote here (--managers 1): start the managers with --managers 2 or more, promote another node, and wait until it votes'
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION with the counts */
-export function checkDemotable({ name, raftId }: Node, { conf, reachable, votersWanted }: QuorumView): void {
+export function checkDemotable({ name, raftId }: Node, { conf, reachable, votersWanted }: QuorumGuardView): void {
   if (raftId === undefined || !conf.voters.includes(raftId) || mayRemoveVoter(conf, reachable, raftId)) return
   const left = conf.voters.filter((id) => id !== raftId)
   const responsive = left.filter((id) => reachable.has(id)).length

@@ -5,7 +5,7 @@ import { heldName, type Node } from '../../../model/nodes/node.js'
 import type { JoinRequest } from '../../../protocol/contract/peers/join.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { ControlDeps } from '../api/deps.js'
-import { type RetireDeps, retire } from './retire.js'
+import { type RetireDeps, retireManager } from './retire.js'
 
 export interface ReplaceDeps extends RetireDeps, Pick<ControlDeps, 'checkRemovable' | 'logger'> {
   readonly store: Store
@@ -48,7 +48,7 @@ export async function replaceLost(deps: ReplaceDeps, request: JoinRequest): Prom
     }
     try {
       checkRemovable(lost)
-      await retire(deps, lost, { deadlineMs: retireWithinMs })
+      await retireManager(deps, lost, { deadlineMs: retireWithinMs })
       await store.submit([{ op: 'node.remove', id }], { by: 'leader' })
       logger.info(
         { lost: name, next: request.name },

@@ -15,7 +15,7 @@ export interface RetireDeps extends Pick<ControlDeps, 'clock' | 'term'> {
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION after `deadlineMs`, ERR_SKEIN_NOT_LEADER if leadership is lost or the signal
  * aborts, and the errors of `submit`
  */
-export async function retire(
+export async function retireManager(
   { clock, store, term }: RetireDeps,
   { id, name }: Pick<Node, 'id' | 'name'>,
   { deadlineMs, signal }: { readonly deadlineMs: number; readonly signal?: AbortSignal | undefined },

@@ -1,7 +1,7 @@
 import type { ConfChangeSingle, ConfState } from '../../../raft/core/state.js'
 
 /** The fields of a manager's record that matter for Raft membership. */
-export interface WantedMember {
+export interface DesiredMember {
   readonly raftId: number
   readonly node: string
 }
@@ -17,9 +17,9 @@ export interface RolesView {
   readonly conf: ConfState
   readonly commitIndex: number
   /** Managers that should be Raft members. */
-  readonly wanted: readonly WantedMember[]
+  readonly wanted: readonly DesiredMember[]
   /** Managers that are being demoted. */
-  readonly leaving: readonly WantedMember[]
+  readonly leaving: readonly DesiredMember[]
   /** `all`: every manager votes once it has caught up. `chosen`: `VoterController` picks the voters. */
   readonly votes: 'all' | 'chosen'
   /** Learners that must not get a vote now. */
@@ -34,7 +34,7 @@ export type RolesStep =
   /** This leader is being demoted. Another leader has to remove it from Raft. */
   | { readonly type: 'hand-over'; readonly to: number }
   /** The member has left Raft. Its record, and then its certificate, may now change to worker. */
-  | { readonly type: 'release'; readonly member: WantedMember }
+  | { readonly type: 'release'; readonly member: DesiredMember }
 
 /** A learner this close to the commit index has caught up: one batch away. */
 const caughtUpWithin = 64

@@ -1,6 +1,6 @@
 /** Chooses the successor of a leader that is stopping. Pure. */
 import type { ConfChangeSingle, ConfState } from '../../../raft/core/state.js'
-import { type MemberProgress, planRoles, type WantedMember } from './roles.js'
+import { type DesiredMember, type MemberProgress, planRoles } from './roles.js'
 import { isSingleHandOver } from './votes.js'
 
 export interface SuccessionView {
@@ -11,7 +11,7 @@ export interface SuccessionView {
   /** Voters that respond now, the leader among them. */
   readonly responsive: ReadonlySet<number>
   /** The other managers that still run. Those with `isStopping` are finishing their jobs. */
-  readonly staying: readonly (WantedMember & { readonly isStopping?: true | undefined })[]
+  readonly staying: readonly (DesiredMember & { readonly isStopping?: true | undefined })[]
 }
 
 export type SuccessionStep =
@@ -35,7 +35,7 @@ export function successorOf({ self, conf, progress, responsive, staying }: Succe
 export function planSuccession(view: SuccessionView): SuccessionStep | undefined {
   const to = successorOf(view)
   if (to !== undefined) return { type: 'hand-over', to }
-  const own: WantedMember = { raftId: view.self, node: '' }
+  const own: DesiredMember = { raftId: view.self, node: '' }
   const step = planRoles({ ...view, wanted: [own, ...view.staying], leaving: [], votes: 'all' })
   return step?.type === 'change' ? step : undefined
 }

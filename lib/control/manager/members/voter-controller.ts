@@ -14,7 +14,7 @@ import {
 import type { RaftRunner } from '../../../raft/runner/index.js'
 import { downListedMs } from '../controllers/ephemeral-controller.js'
 import { isCaughtUp, type RolesStep } from './roles.js'
-import { type Attendee, planVotes, type VotesStep } from './votes.js'
+import { type ObservedManager, planVotes, type VotesStep } from './votes.js'
 
 export interface VoterControllerDeps {
   readonly clock: Clock
@@ -76,7 +76,7 @@ export class VoterController {
     const health = this.#health.update({ ...status, self: status.id, heardAtMs: (id) => raft.heardAtMs(id) }, clock.now())
     this.#recordPromotion(records, status)
     const isSingle = store.view().cluster?.expect === 1
-    const managers = this.#attendees(records, health, status)
+    const managers = this.#observedManagers(records, health, status)
     const absent = new Set(managers.filter((each) => each.isStopping || !each.isResponsive).map(({ raftId }) => raftId))
     const step =
       planVotes({ self: status.id, isSingle, conf: status.conf, managers, floor, hasStandbys: votersWanted !== undefined }) ??
@@ -115,11 +115,11 @@ export class VoterController {
     return step && { type: 'change', change: { type: step.act === 'promote' ? 'v' : 'l', nodeId: step.id } }
   }
 
-  #attendees(
+  #observedManagers(
     records: readonly ManagerRecord[],
     health: AutopilotView,
     status: ReturnType<RaftRunner['status']>,
-  ): readonly Attendee[] {
+  ): readonly ObservedManager[] {
     const { clock, store, raft, electionMs } = this.#deps
     const [nowMs, storeMs] = [clock.now(), store.time.now()]
     const dueIndex = this.#promotion !== undefined && nowMs - this.#promotion.atMs > electionMs ? this.#promotion.index : 0

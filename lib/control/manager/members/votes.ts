@@ -1,12 +1,12 @@
 /** Decides which absent managers lose their vote, and which are removed. Pure. */
 import type { ConfState } from '../../../raft/core/state.js'
-import { mayRemoveVoter, type RolesStep, type WantedMember } from './roles.js'
+import { type DesiredMember, mayRemoveVoter, type RolesStep } from './roles.js'
 
 /** Fewer voters tolerate no failure, so an absent voter that may return is worth more than a smaller quorum. */
 const votersMin = 3
 
 /** One manager as the leader sees it. */
-export interface Attendee extends WantedMember {
+export interface ObservedManager extends DesiredMember {
   readonly isEphemeral: boolean
   /** It sent a message within an election timeout. */
   readonly isResponsive: boolean
@@ -32,7 +32,7 @@ export interface VotesView {
   readonly isSingle: boolean
   readonly conf: ConfState
   /** Includes the leader. */
-  readonly managers: readonly Attendee[]
+  readonly managers: readonly ObservedManager[]
   /** See `voterFloor`. */
   readonly floor: number | undefined
   /** The option `managers` is set, so managers beyond that number are standbys. */
@@ -42,7 +42,7 @@ export interface VotesView {
 export type VotesStep =
   | RolesStep
   /** Deletes the record of a manager that has no vote and cannot return. `successor` is the Raft id that replaces it. */
-  | { readonly type: 'remove'; readonly member: WantedMember; readonly successor: number | undefined }
+  | { readonly type: 'remove'; readonly member: DesiredMember; readonly successor: number | undefined }
 
 /** The number of voters above which absent managers lose their vote. Undefined if the cluster was founded without `expect`. */
 export function voterFloor(expect: number | undefined, managers: number | undefined): number | undefined {
@@ -72,7 +72,7 @@ export function planVotes(view: VotesView): VotesStep | undefined {
   if (conf.votersOutgoing.length > 0 || conf.learnersNext.length > 0) return undefined
   const voters = managers.filter(({ raftId }) => conf.voters.includes(raftId))
   const responsive = new Set(voters.filter(({ isResponsive }) => isResponsive).map(({ raftId }) => raftId))
-  const mayGo = ({ raftId }: Attendee): boolean => mayRemoveVoter(conf, responsive, raftId)
+  const mayGo = ({ raftId }: ObservedManager): boolean => mayRemoveVoter(conf, responsive, raftId)
   const heir = voters.find((each) => each.isResponsive && each.isCaughtUp && !each.isStopping)
   const going = [...dispensable(view, voters, mayGo), ...(heir === undefined ? [] : resigning(view, voters))].filter(mayGo)
   const demoted = going.find(({ raftId }) => raftId !== view.self)
@@ -89,9 +89,9 @@ export function planVotes(view: VotesView): VotesStep | undefined {
 /** The voters that may lose their vote, the least useful first. */
 function dispensable(
   { conf, floor, hasStandbys }: VotesView,
-  voters: readonly Attendee[],
-  mayGo: (voter: Attendee) => boolean,
-): readonly Attendee[] {
+  voters: readonly ObservedManager[],
+  mayGo: (voter: ObservedManager) => boolean,
+): readonly ObservedManager[] {
   const stuck = voters.filter((each) => each.isStopping && each.isResponsive && !mayGo(each))
   if (floor !== undefined && conf.voters.length > floor) {
     // If the quorum needs a voter that is about to stop, a silent voter goes first, however short its silence.
@@ -110,24 +110,27 @@ function dispensable(
 }
 
 /** The stopping voters that give up their vote even below the floor. */
-function resigning({ conf, isSingle }: VotesView, voters: readonly Attendee[]): readonly Attendee[] {
+function resigning({ conf, isSingle }: VotesView, voters: readonly ObservedManager[]): readonly ObservedManager[] {
   const isHandOver = isSingleHandOver(isSingle, conf.voters.length)
   return voters.filter(({ isStopping, isResponsive, isEphemeral }) => isStopping && isResponsive && (isEphemeral || isHandOver))
 }
 
 /** A standby that takes the vote of an absent voter, which can then be demoted. */
-function standIn({ conf, managers, floor, hasStandbys }: VotesView, voters: readonly Attendee[]): Attendee | undefined {
+function standIn(
+  { conf, managers, floor, hasStandbys }: VotesView,
+  voters: readonly ObservedManager[],
+): ObservedManager | undefined {
   if (!hasStandbys || floor !== conf.voters.length || !voters.some((each) => each.isStopping || isGone(each))) return undefined
   return managers.find((each) => conf.learners.includes(each.raftId) && each.isResponsive && each.isCaughtUp && !each.isStopping)
 }
 
 /** A crashed manager with a directory gets the full time, because its supervisor is likely to restart it. */
-function isGone({ isResponsive, isStopping, isEphemeral, hasDied, silence }: Attendee): boolean {
+function isGone({ isResponsive, isStopping, isEphemeral, hasDied, silence }: ObservedManager): boolean {
   return !isResponsive && (silence !== 'short' || isStopping || (isEphemeral && hasDied))
 }
 
 /** A silent manager that nobody replaced may only be paused or cut off, so it can still return. */
-function isForgotten(manager: Attendee, isFull: boolean): boolean {
+function isForgotten(manager: ObservedManager, isFull: boolean): boolean {
   const { isEphemeral, successors, hasDied, hasStopped, isStopping, silence } = manager
   // A stopping manager may only be busy with its last jobs, which a removal would abort.
   if (!isEphemeral || !isGone({ ...manager, isStopping: hasStopped })) return false

@@ -2,7 +2,7 @@ import { RecordSealer, type RecordSealing } from '../../../protocol/security/ind
 import { snapshotChunks, type Tables } from '../../../protocol/store/index.js'
 import type { RaftId } from '../../../raft/runner/index.js'
 import { RaftDisk, type WalFiles } from '../../../raft/wal/index.js'
-import { sealEach } from './sealed-machine.js'
+import { sealEach } from './encrypted-machine.js'
 
 export interface FirstLogOptions {
   /** Must be empty or not exist yet. */

@@ -1,4 +1,4 @@
-import { Rounds } from '../../../base/async/rounds.js'
+import { SharedIntervals } from '../../../base/async/shared-intervals.js'
 import type { Clock } from '../../../base/clock.js'
 
 /** Consecutive checks without a leader that are tolerated. Counting checks instead of time ignores stalls of this process. */
@@ -6,12 +6,12 @@ const checksMax = 5
 
 /** Detects when this manager has been without a leader for so long that its tables may be stale. */
 export class LeaderAbsence {
-  readonly #checks: Rounds
+  readonly #checks: SharedIntervals
   readonly #isLed: () => boolean
 
   /** @param waitMs how long there must have been no leader: several elections */
   constructor(clock: Clock, waitMs: number, isLed: () => boolean) {
-    this.#checks = new Rounds(clock, waitMs / checksMax)
+    this.#checks = new SharedIntervals(clock, waitMs / checksMax)
     this.#isLed = isLed
   }
 

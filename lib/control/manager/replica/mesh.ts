@@ -23,7 +23,7 @@ const goodbyeMs = 1_000
 const user = 'mesh'
 
 /** Keeps a link to every other manager in the records, so that the managers form a full mesh. */
-export class Mesh {
+export class ManagerMesh {
   readonly #deps: MeshDeps
   readonly #linked = new Set<string>()
   readonly #goodbyes = new Map<string, () => void>()

@@ -5,10 +5,10 @@ import { LogSealing, RecordSealer, sealedBatchLevel, sealedExtraBytes } from '..
 import { commandBytesMax, Store } from '../../../protocol/store/index.js'
 import { RaftRunner } from '../../../raft/runner/index.js'
 import type { ManagerOptions } from '../options.js'
+import { EncryptedMachine } from './encrypted-machine.js'
 import { RaftLinks } from './raft-links.js'
-import { SealedMachine } from './sealed-machine.js'
 
-export interface Replica {
+export interface StoreReplica {
   readonly store: Store
   readonly raft: RaftRunner
   readonly links: RaftLinks
@@ -32,7 +32,7 @@ export type ReplicaOptions = Pick<
   Partial<Pick<ManagerOptions, 'logger'>>
 
 /** @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE */
-export async function openReplica(options: ReplicaOptions): Promise<Replica> {
+export async function openReplica(options: ReplicaOptions): Promise<StoreReplica> {
   const { cluster, dataKey, raftId, founding, storage, pool, clock, random, tickMs, electionTicks } = options
   const sealing = { cluster, dataKey }
   const log = new LogSealing(sealing)
@@ -62,7 +62,7 @@ export async function openReplica(options: ReplicaOptions): Promise<Replica> {
         autoLeave: false,
       },
     }),
-    stateMachine: new SealedMachine(store, log, new RecordSealer('snapshots', sealing)),
+    stateMachine: new EncryptedMachine(store, log, new RecordSealer('snapshots', sealing)),
     entriesOf: (commands) =>
       levelOf(store.view().cluster) < sealedBatchLevel ? commands.map((each) => log.seal(each)) : log.sealBatch(commands),
     transport: links,

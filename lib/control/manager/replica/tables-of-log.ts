@@ -4,7 +4,7 @@ import { LogSealing, RecordSealer, type RecordSealing } from '../../../protocol/
 import { Store, type View } from '../../../protocol/store/index.js'
 import { alignMachine } from '../../../raft/runner/index.js'
 import { readLog } from '../../../raft/wal/index.js'
-import { SealedMachine } from './sealed-machine.js'
+import { EncryptedMachine } from './encrypted-machine.js'
 
 export interface TablesOfLogOptions {
   readonly sealing: RecordSealing
@@ -21,7 +21,7 @@ export async function tablesOfLog(dir: string, { sealing, clock, random }: Table
   const { hardState, snapshot, entries } = contents
   const commit = entries.at(-1)?.index ?? snapshot?.index ?? 0
   const store = await Store.open({ clock, random })
-  const machine = new SealedMachine(store, new LogSealing(sealing), new RecordSealer('snapshots', sealing))
+  const machine = new EncryptedMachine(store, new LogSealing(sealing), new RecordSealer('snapshots', sealing))
   await alignMachine(
     machine,
     { dir, disk, contents: { ...contents, ...(hardState && { hardState: { ...hardState, commit } }) } },

@@ -1,15 +1,15 @@
 /** Turns recommendations into a count: at once upwards, and downwards only after `downAfterMs`. Pure. */
 import { type Autoscale, type Autoscaled, autoscaleDefaults, type ScalingObstacle } from '../../../model/spec/autoscale.js'
 import type { Resources } from '../../../model/spec/resources.js'
-import { type Backlog, type Load, type Recommendation, recommend } from './recommend.js'
+import { type QueueBacklog, type Recommendation, recommendReplicas, type ServiceLoad } from './recommend.js'
 
 /** One service as the tables show it. */
-export interface Scalable {
+export interface ScalableService {
   readonly name: string
   readonly autoscale: Autoscale
   readonly count: Autoscaled
   readonly reserve: Resources
-  readonly backlog?: Backlog | undefined
+  readonly backlog?: QueueBacklog | undefined
   readonly running: number
   readonly isGrowing: boolean
   /** For how long the service has had its count. */
@@ -31,7 +31,7 @@ export interface Scalable {
 }
 
 /** What a leader remembers of a service between two decisions. A new leader has none, and so waits before it shrinks. */
-export interface History {
+export interface ScalingHistory {
   /** The recommendations of the last `downAfterMs` that no later one has reached: the highest first. 0 allows sleep. */
   readonly peaks: readonly Peak[]
   readonly replicas: number
@@ -45,13 +45,13 @@ interface Peak extends Pick<Recommendation, 'replicas' | 'reason'> {
   readonly atMs: number
 }
 
-export interface Decision {
+export interface AutoscaleDecision {
   readonly replicas: number
   readonly reason: string
   readonly obstacle: ScalingObstacle | undefined
   /** The service sleeps if the proxies confirm that it has been idle for `downAfterMs`. */
   readonly maySleep: boolean
-  readonly history: History
+  readonly history: ScalingHistory
 }
 
 /** Beside a young task, the processor must be busy for this long. A shorter time takes a program's start for load. */
@@ -66,13 +66,18 @@ const standIn: Recommendation = {
 }
 
 /** @param nowMs Any monotonic time. */
-export function decideCount(service: Scalable, load: Load, was: History | undefined, nowMs: number): Decision {
+export function decideCount(
+  service: ScalableService,
+  load: ServiceLoad,
+  was: ScalingHistory | undefined,
+  nowMs: number,
+): AutoscaleDecision {
   const { autoscale, count, least } = service
   const { replicas } = count
   const before = historyAt(was, count, nowMs)
   if (replicas === 0) return decideAsleep(service, before)
   const all = [
-    ...recommend({ ...service, replicas }, load),
+    ...recommendReplicas({ ...service, replicas }, load),
     ...(service.lacksStandIn && load.requestsPerSecond > 0 ? [standIn] : []),
   ]
   const isCpuHigh = all.some((each) => each.target === 'cpu' && each.replicas > replicas)
@@ -115,21 +120,24 @@ export function decideCount(service: Scalable, load: Load, was: History | undefi
 }
 
 /** The present count is the first recommendation of a new leader, and of a service that was woken. */
-function historyAt(was: History | undefined, { replicas, obstacle }: Autoscaled, nowMs: number): History {
+function historyAt(was: ScalingHistory | undefined, { replicas, obstacle }: Autoscaled, nowMs: number): ScalingHistory {
   if (was !== undefined && was.replicas > 0)
     return replicas === was.replicas ? was : { ...was, replicas, cpuHighSinceMs: undefined }
   const [peaks, found] = [[{ replicas, reason: '', atMs: nowMs }], { text: obstacle?.text, sinceMs: nowMs }]
   return { peaks, replicas, found, cpuHighSinceMs: undefined }
 }
 
-function decideAsleep({ isOnTrial, wakeBlocker, autoscale, backlog }: Scalable, history: History): Decision {
+function decideAsleep(
+  { isOnTrial, wakeBlocker, autoscale, backlog }: ScalableService,
+  history: ScalingHistory,
+): AutoscaleDecision {
   const byJob = (backlog?.jobs ?? 0) > 0 ? `woken by a job in queue ${autoscale.queue?.name}` : ''
   const reason = wakeBlocker ?? (isOnTrial ? 'woken to prove a new version' : byJob)
   return { replicas: reason === '' ? 0 : 1, reason, obstacle: undefined, maySleep: false, history }
 }
 
 /** The most replicas up to `wanted` that the namespace has capacity for. */
-function withinQuota({ name, count, overQuota }: Scalable, wanted: number): { most: number; quota?: ScalingObstacle } {
+function withinQuota({ name, count, overQuota }: ScalableService, wanted: number): { most: number; quota?: ScalingObstacle } {
   if (wanted <= count.replicas || overQuota(wanted) === undefined) return { most: wanted }
   let [fits, exceeds] = [count.replicas, wanted]
   while (exceeds - fits > 1) {
@@ -140,7 +148,7 @@ function withinQuota({ name, count, overQuota }: Scalable, wanted: number): { mo
   return { most: fits, quota: { kind: 'quota', text: `${name} cannot grow beyond ${fits} replicas: ${overQuota(exceeds)}` } }
 }
 
-function obstacleOf(service: Scalable, missing: string | undefined, wanted: number): ScalingObstacle | undefined {
+function obstacleOf(service: ScalableService, missing: string | undefined, wanted: number): ScalingObstacle | undefined {
   const { name, autoscale, running, wakeBlocker } = service
   // A slow start is no obstacle while its clients still wait.
   const isOverdue = (service.countAgeMs ?? 0) + obstacleMs >= (autoscale.wakeTimeoutMs ?? autoscaleDefaults.wakeTimeoutMs)
@@ -158,7 +166,7 @@ function obstacleOf(service: Scalable, missing: string | undefined, wanted: numb
 }
 
 function reasonFor(
-  { autoscale, count, least }: Scalable,
+  { autoscale, count, least }: ScalableService,
   { wanted, bounded, latest, peak }: { wanted: number; bounded: number; latest: Peak; peak: Peak },
 ): string {
   if (bounded > count.replicas) return bounded > wanted ? `availability.minRunning needs ${least} replicas` : latest.reason

@@ -7,14 +7,14 @@ import type { Resources } from '../../../model/spec/resources.js'
 import type { Sum, UsageRow } from '../../../model/tasks/usage.js'
 
 /** The fresh metrics of one service. */
-export interface Load extends Pick<UsageRow, 'cpus' | 'memoryBytes' | 'metric' | 'metricFault'> {
+export interface ServiceLoad extends Pick<UsageRow, 'cpus' | 'memoryBytes' | 'metric' | 'metricFault'> {
   readonly requestsPerSecond: number
   /** The name of a node whose requests are not known. */
   readonly silentNode?: string | undefined
 }
 
 /** The queue of `autoscale.queue`. */
-export interface Backlog {
+export interface QueueBacklog {
   /** Waiting and active jobs. */
   readonly jobs: number
   /** Changes with every attempt that ends. It reveals the jobs that came and went between two decisions. */
@@ -22,8 +22,8 @@ export interface Backlog {
   readonly concurrencyMax: number | undefined
 }
 
-export interface Situation {
-  readonly backlog?: Backlog | undefined
+export interface ScalingInput {
+  readonly backlog?: QueueBacklog | undefined
   readonly autoscale: Autoscale
   readonly reserve: Resources
   readonly replicas: number
@@ -47,22 +47,21 @@ export interface Recommendation {
 const tolerance = 0.1
 
 /** One recommendation for each target. */
-export function recommend(situation: Situation, load: Load): readonly Recommendation[] {
-  const { autoscale, reserve, replicas } = situation
+export function recommendReplicas(input: ScalingInput, load: ServiceLoad): readonly Recommendation[] {
+  const { autoscale, reserve, replicas } = input
   const { requestsPerSecond, cpu, memory, metric } = autoscale
   const found: Recommendation[] = []
-  if (requestsPerSecond !== undefined) found.push(byRequests(situation, load, requestsPerSecond))
-  if (autoscale.queue !== undefined && situation.backlog !== undefined)
-    found.push(byJobs(replicas, situation.backlog, autoscale.queue))
+  if (requestsPerSecond !== undefined) found.push(byRequests(input, load, requestsPerSecond))
+  if (autoscale.queue !== undefined && input.backlog !== undefined) found.push(byJobs(replicas, input.backlog, autoscale.queue))
   if (cpu !== undefined) {
     const sum = inPercent(load.cpus, reserve.cpuNanos / 1e9)
-    found.push(byTasks(situation, sum, { target: 'cpu', label: 'CPU', value: cpu, unit: '%' }))
+    found.push(byTasks(input, sum, { target: 'cpu', label: 'CPU', value: cpu, unit: '%' }))
   }
   if (memory !== undefined) {
     const sum = inPercent(load.memoryBytes, reserve.memoryBytes)
     // The surge of a rollout shares the other loads, but brings memory of its own.
     const own = sum && sum.tasks > replicas ? { total: (sum.total * replicas) / sum.tasks, tasks: sum.tasks } : sum
-    found.push(byTasks(situation, own, { target: 'memory', label: 'memory', value: memory, unit: '%' }))
+    found.push(byTasks(input, own, { target: 'memory', label: 'memory', value: memory, unit: '%' }))
   }
   if (metric !== undefined) {
     const goal = {
@@ -72,13 +71,17 @@ export function recommend(situation: Situation, load: Load): readonly Recommenda
       unit: '',
       fault: load.metricFault,
     } as const
-    found.push(byTasks(situation, load.metric, goal))
+    found.push(byTasks(input, load.metric, goal))
   }
   return found
 }
 
 /** Requests are the demand itself, so their count needs no pace, and no tolerance while a surge is still being measured. */
-function byRequests({ replicas, isGrowing }: Situation, { requestsPerSecond, silentNode }: Load, target: number): Recommendation {
+function byRequests(
+  { replicas, isGrowing }: ScalingInput,
+  { requestsPerSecond, silentNode }: ServiceLoad,
+  target: number,
+): Recommendation {
   const needed = requestsPerSecond / target
   const wanted = isGrowing && needed > replicas ? roundedUp(needed) : beyondTolerance(needed, replicas)
   const reason = `${format(requestsPerSecond)} requests a second, target ${format(target)} for each replica`
@@ -88,7 +91,7 @@ function byRequests({ replicas, isGrowing }: Situation, { requestsPerSecond, sil
 }
 
 /** Replicas beyond the queue's limit of concurrency would get no job. */
-function byJobs(replicas: number, { jobs, concurrencyMax = jobs }: Backlog, queue: AutoscaleQueue): Recommendation {
+function byJobs(replicas: number, { jobs, concurrencyMax = jobs }: QueueBacklog, queue: AutoscaleQueue): Recommendation {
   const { name, target = autoscaleDefaults.queueTarget } = queue
   const reason = `${jobs} ${jobs === 1 ? 'job' : 'jobs'} in queue ${name}, target ${format(target)} for each replica`
   return { target: 'queue', replicas: Math.min(beyondTolerance(jobs / target, replicas), concurrencyMax, jobs), reason }
@@ -103,7 +106,7 @@ interface Goal extends Pick<Recommendation, 'target'> {
 
 /** Tasks without a metric count as idle for growth, and forbid shrinking. */
 function byTasks(
-  { replicas, running }: Situation,
+  { replicas, running }: ScalingInput,
   sum: Sum | undefined,
   { target, label, value, unit, fault }: Goal,
 ): Recommendation {

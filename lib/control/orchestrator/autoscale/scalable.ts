@@ -18,9 +18,9 @@ import { policyOf } from '../rollout/policy.js'
 import { evaluateStops } from '../stops/evaluate-stops.js'
 import { TaskRanking, taskTier } from '../stops/task-ranking.js'
 import { isNodeAway, isServing } from '../task-predicates.js'
-import type { Scalable } from './decide.js'
+import type { ScalableService } from './decide.js'
 import { hasSlotData } from './parking.js'
-import type { Backlog } from './recommend.js'
+import type { QueueBacklog } from './recommend.js'
 
 /** A task counts as young for this long after it began to run. */
 const youngMs = 15_000
@@ -36,7 +36,7 @@ export function scalableOf(
   nowMs: number,
   wakeBlocker: string | undefined,
   reports = instantReports,
-): Scalable | undefined {
+): ScalableService | undefined {
   const { id, spec, autoscaled: count, rollout } = service
   const [{ autoscale, name }, resolved] = [spec, view.spec(id, service.specVersion)]
   if (autoscale === undefined || count === undefined || resolved === undefined || service.stopped) return undefined
@@ -96,7 +96,7 @@ function lacksStandIn(ranking: TaskRanking, nowMs: number): boolean {
   return isSlow && tasks.every((task) => ranking.of(task) < taskTier.onTrial)
 }
 
-function backlogIn({ queues }: View, key: string, nowMs: number): Backlog {
+function backlogIn({ queues }: View, key: string, nowMs: number): QueueBacklog {
   const [record, jobs] = [queues.record(key), backlogOf(queues, key)]
   const { completed = 0, failed = 0, settings } = record ?? {}
   const withinRate = record === undefined ? jobs : queues.index(key).count('active') + Math.max(1, startsLeft(record, nowMs))

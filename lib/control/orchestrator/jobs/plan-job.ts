@@ -4,19 +4,19 @@ import { earlier } from '../../../base/clock.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import type { View } from '../../../protocol/store/view.js'
-import { fencedUntilMs, type Silence } from '../fencing.js'
+import { fencedUntilMs, type NodeSilence } from '../fencing.js'
 import { startAfterQuarantine } from '../fill.js'
-import { inSteps, nothing, type PlanStep, TaskChanges } from '../plan.js'
+import { emptyStep, inSteps, type PlanStep, TaskChanges } from '../plan.js'
 import { startsAtMs } from '../restart.js'
 import { startGateOf } from '../start-conditions.js'
 import { isAway, isMeantToRun, isOver, nodeIsGone } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
 import { runningMigrationOf } from './migration.js'
-import { isSkipped, nextSlots, type Run, readRun, settledRunOf } from './run.js'
+import { isSkipped, nextSlots, readRun, type ServiceRun, settledRunOf } from './run.js'
 
 /** The last step carries all operations, as in `planService`. */
-export function* planJob(view: View, job: Service, nowMs: number, silence: Silence): Generator<PlanStep, void> {
-  if (settledRunOf(view, job) !== undefined) return yield nothing
+export function* planJob(view: View, job: Service, nowMs: number, silence: NodeSilence): Generator<PlanStep, void> {
+  if (settledRunOf(view, job) !== undefined) return yield emptyStep
   const changes = new TaskChanges()
   const run = yield* readRun(view, job, nowMs)
   if (run === undefined || run.overdue !== undefined) {
@@ -41,7 +41,7 @@ export function* planJob(view: View, job: Service, nowMs: number, silence: Silen
 }
 
 /** The slots that begin with this plan. Two runs never overlap, so the tasks of an earlier run must end first. */
-function beginning(view: View, run: Run): readonly SlotState[] {
+function beginning(view: View, run: ServiceRun): readonly SlotState[] {
   const slotStates = nextSlots(run)
   const mayStillRun = (task: Task): boolean => task.node !== undefined && !isOver(task) && !nodeIsGone(view, task)
   if (slotStates.length === 0 || isSkipped(run.service) || run.waiting.some(({ slot }) => slot.tasks.some(mayStillRun))) return []
@@ -71,7 +71,13 @@ function stopReplaced(view: View, { slot, occupancy }: SlotState, changes: TaskC
 }
 
 /** Creates or starts the slot's task. Returns when to check again. */
-function advance(view: View, slotState: SlotState, changes: TaskChanges, nowMs: number, silence: Silence): number | undefined {
+function advance(
+  view: View,
+  slotState: SlotState,
+  changes: TaskChanges,
+  nowMs: number,
+  silence: NodeSilence,
+): number | undefined {
   const { slot, occupancy, node } = slotState
   const waiting = occupancy.state === 'filled' ? occupancy.task : undefined
   const retry = occupancy.state === 'empty' ? occupancy : undefined

@@ -5,16 +5,16 @@ import { isOneOff, oneOffLabel, preDeployLabels } from '../../../model/spec/one-
 import type { Service } from '../../../model/spec/service.js'
 import { isPaused } from '../../../protocol/store/resources/cluster/rebuild.js'
 import type { View } from '../../../protocol/store/view.js'
-import { nothing, type PlanStep } from '../plan.js'
+import { emptyStep, type PlanStep } from '../plan.js'
 import { isAwaited, overdueStep } from './pre-deploy.js'
 import { outcomeOf, readRun, runOf } from './run.js'
 import { historyStep } from './run-history.js'
-import { type Instant, scheduleStep } from './schedule.js'
+import { type ScheduleTime, scheduleStep } from './schedule.js'
 
 /** The output of a one-off job that its caller did not remove can be read for this long after its end. */
 export const oneOffRetentionMs = 10 * 60_000
 
-export function* planJobRuns(view: View, instant: Instant): Generator<PlanStep, void> {
+export function* planJobRuns(view: View, instant: ScheduleTime): Generator<PlanStep, void> {
   for (const { id } of [...view.services()].filter(({ spec }) => spec.mode?.job !== undefined)) {
     const job = view.service(id)
     if (job === undefined || isPaused(view, job)) continue
@@ -36,7 +36,7 @@ function preDeployStep(view: View, job: Service, parent: Service | undefined, no
   if (parent === undefined) return removal(job)
   const overdue = overdueStep(view, job, nowMs)
   if (overdue !== undefined) return overdue
-  if (isAwaited(job, parent)) return parent.preDeployedVersion === parent.specVersion ? removal(job) : nothing
+  if (isAwaited(job, parent)) return parent.preDeployedVersion === parent.specVersion ? removal(job) : emptyStep
   // The service has moved on, so a command that has not started must not start.
   return runOf(view, job)?.failed.length ? expiryStep(view, job, nowMs) : removal(job)
 }
@@ -44,7 +44,7 @@ function preDeployStep(view: View, job: Service, parent: Service | undefined, no
 function expiryStep(view: View, job: Service, nowMs: number): PlanStep {
   const run = runOf(view, job)
   const outcome = run && outcomeOf(run)
-  if (outcome === undefined || outcome.state === 'running') return nothing
+  if (outcome === undefined || outcome.state === 'running') return emptyStep
   const dueMs = outcome.endedAtMs + oneOffRetentionMs
   return dueMs <= nowMs ? removal(job) : { ops: [], wakeAtMs: dueMs }
 }

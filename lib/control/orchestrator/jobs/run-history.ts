@@ -5,24 +5,24 @@ import type { Service } from '../../../model/spec/service.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { JobOp } from '../../../protocol/store/resources/service/job-ops.js'
 import type { View } from '../../../protocol/store/view.js'
-import { nothing, type PlanStep } from '../plan.js'
+import { emptyStep, type PlanStep } from '../plan.js'
 import { runningMigrationOf } from './migration.js'
-import { isSkipped, outcomeOf, type Run } from './run.js'
+import { isSkipped, outcomeOf, type ServiceRun } from './run.js'
 
 type Recorded = Extract<JobOp, { op: 'job.record' }>['run']
 
-export function historyStep(view: View, job: Service, run: Run | undefined, nowMs: number): PlanStep {
+export function historyStep(view: View, job: Service, run: ServiceRun | undefined, nowMs: number): PlanStep {
   // The next run, and its deadline, begin only after the migration that it waits for.
-  if (run === undefined || runningMigrationOf(view, job, run.spec) !== undefined) return nothing
+  if (run === undefined || runningMigrationOf(view, job, run.spec) !== undefined) return emptyStep
   const closed = closingOfEarlier(view, job, run, nowMs)
   const { ops, wakeAtMs } =
-    isSkipped(job) && job.runs?.at(-1)?.specVersion !== job.specVersion ? nothing : currentStep(job, run, nowMs)
+    isSkipped(job) && job.runs?.at(-1)?.specVersion !== job.specVersion ? emptyStep : currentStep(job, run, nowMs)
   if (closed === undefined) return { ops, wakeAtMs }
   return { ops: [{ op: 'job.record', id: job.id, specVersion: job.specVersion, run: closed }, ...ops], wakeAtMs }
 }
 
 /** The end of an earlier version's run that was allowed to finish, or that no new run replaces. */
-function closingOfEarlier(view: View, job: Service, run: Run, nowMs: number): Recorded | undefined {
+function closingOfEarlier(view: View, job: Service, run: ServiceRun, nowMs: number): Recorded | undefined {
   const { state, specVersion = 0, startedAtMs = 0 } = job.runs?.at(-1) ?? {}
   if (state !== 'running' || specVersion === run.service.specVersion) return undefined
   const lasts = run.waiting.map(({ slot }) => slot.tasks.at(-1)).filter((task) => task?.specVersion === specVersion)
@@ -36,7 +36,7 @@ function closingOfEarlier(view: View, job: Service, run: Run, nowMs: number): Re
   return isSkipped(job) ? { specVersion, state: 'stopped', why: 'its stack was rolled back' } : undefined
 }
 
-function currentStep(job: Service, run: Run, nowMs: number): PlanStep {
+function currentStep(job: Service, run: ServiceRun, nowMs: number): PlanStep {
   const { specVersion } = run.service
   const record = (...runs: readonly Omit<Recorded, 'specVersion'>[]): PlanStep => ({
     ops: runs.map((each) => ({ op: 'job.record', id: job.id, specVersion: job.specVersion, run: { specVersion, ...each } })),
@@ -52,12 +52,12 @@ function currentStep(job: Service, run: Run, nowMs: number): PlanStep {
     // The run may have begun below level 5, or may have ended between two passes.
     const isUnrecorded =
       last?.specVersion !== specVersion && [...run.succeeded, ...run.failed].some((task) => task.specVersion === specVersion)
-    return isUnrecorded || last?.state === 'running' ? record({ state: 'running' }, end) : nothing
+    return isUnrecorded || last?.state === 'running' ? record({ state: 'running' }, end) : emptyStep
   }
   if (!isOpen) return record({ state: 'running' })
   // The current deadline applies, so that an operator can end a run that hangs.
   const deadlineMs = job.spec.mode?.deadlineMs
-  if (deadlineMs === undefined) return nothing
+  if (deadlineMs === undefined) return emptyStep
   if (nowMs < last.startedAtMs + deadlineMs) return { ops: [], wakeAtMs: last.startedAtMs + deadlineMs }
   return record(timedOut(deadlineMs))
 }

@@ -22,7 +22,7 @@ export interface RunVersion {
   readonly spec: ResolvedServiceSpec
 }
 
-export interface Run extends RunVersion {
+export interface ServiceRun extends RunVersion {
   /** Slots that have not begun this run. Slots that never had a task are listed only as far as they could start at once. */
   readonly waiting: readonly SlotState[]
   /** Slots whose task is on its way, runs, or will be retried. */
@@ -62,22 +62,22 @@ export function isSkipped({ reverted, specVersion }: Service): boolean {
   return reverted?.specVersion === specVersion && reverted.isSkipped
 }
 
-const settledRuns = new WeakMap<TaskCounts, { readonly job: Service; readonly revision: number; readonly run: Run }>()
+const settledRuns = new WeakMap<TaskCounts, { readonly job: Service; readonly revision: number; readonly run: ServiceRun }>()
 
 /** A run that has succeeded and needs no more planning. It is not read again until the job or one of its tasks changes. */
-export function settledRunOf(view: View, job: Service): Run | undefined {
+export function settledRunOf(view: View, job: Service): ServiceRun | undefined {
   const taskCounts = view.taskCounts(job.id)
   const known = settledRuns.get(taskCounts)
   return known?.job === job && known.revision === taskCounts.revision ? known.run : undefined
 }
 
-export function runOf(view: View, job: Service): Run | undefined {
+export function runOf(view: View, job: Service): ServiceRun | undefined {
   const steps = readRun(view, job, 0)
   for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value
 }
 
 /** Reads in steps, so that a large job does not block the event loop. @param nowMs Affects only when retries start. */
-export function* readRun(view: View, job: Service, nowMs: number): Generator<PlanStep, Run | undefined> {
+export function* readRun(view: View, job: Service, nowMs: number): Generator<PlanStep, ServiceRun | undefined> {
   const settled = settledRunOf(view, job)
   if (settled !== undefined) return settled
   const version = runVersionOf(view, job)
@@ -93,12 +93,12 @@ export function* readRun(view: View, job: Service, nowMs: number): Generator<Pla
 }
 
 /** A global run or a failed run is never settled, because it also depends on the nodes. */
-function isSettled({ spec: { mode }, succeeded, surplus }: Run, all: readonly SlotState[]): boolean {
+function isSettled({ spec: { mode }, succeeded, surplus }: ServiceRun, all: readonly SlotState[]): boolean {
   if (mode.isGlobal || all.length === 0 || succeeded.length < mode.replicas || surplus.length > 0) return false
   return !all.some(({ slot }) => slot.tasks.some(isMeantToRun))
 }
 
-function sortedRun(view: View, version: RunVersion, all: readonly SlotState[]): Run {
+function sortedRun(view: View, version: RunVersion, all: readonly SlotState[]): ServiceRun {
   const { spec } = version
   const { slotStates, surplus } = spec.mode.isGlobal ? globalSlots(view, spec, all) : numberedSlots(spec, all)
   // A global job's slot on a drained node is not among `slotStates`, but its task may still finish.
@@ -121,7 +121,7 @@ function sortedRun(view: View, version: RunVersion, all: readonly SlotState[]): 
 }
 
 /** A run ends when no slot is active and no further slot will begin. */
-export function outcomeOf(run: Run): RunOutcome {
+export function outcomeOf(run: ServiceRun): RunOutcome {
   const { service, active, succeeded, failed, overdue } = run
   if (overdue !== undefined) return { state: 'failed', endedAtMs: overdue.endedAtMs ?? 0, reason: overdue.why ?? '', exitCode: 1 }
   if (active.length > 0 || nextSlots(run).length > 0) return { state: 'running' }
@@ -132,7 +132,7 @@ export function outcomeOf(run: Run): RunOutcome {
 }
 
 /** The slots that may begin now. After a slot has failed for good, the job cannot succeed, so only a global job continues. */
-export function nextSlots({ spec: { mode }, waiting, active, failed, overdue }: Run): readonly SlotState[] {
+export function nextSlots({ spec: { mode }, waiting, active, failed, overdue }: ServiceRun): readonly SlotState[] {
   if (overdue !== undefined || (failed.length > 0 && !mode.isGlobal)) return []
   return waiting.slice(0, Math.max(0, (mode.job?.parallel ?? mode.replicas) - active.length))
 }

@@ -10,8 +10,8 @@ import type { ResolvedSchedule } from '../../../model/spec/mode.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/view.js'
-import { nothing, type PlanStep } from '../plan.js'
-import { outcomeOf, type Run } from './run.js'
+import { emptyStep, type PlanStep } from '../plan.js'
+import { outcomeOf, type ServiceRun } from './run.js'
 
 /**
  * Below level 5 no record says which times were served. After a correction of the clock by up to this much, the job then waits, so
@@ -20,34 +20,34 @@ import { outcomeOf, type Run } from './run.js'
 const setBackMaxMs = 3 * 60 * 60_000
 
 /** One instant on both clocks. Records carry the leader's time, and schedules follow the wall clock. */
-export interface Instant {
+export interface ScheduleTime {
   readonly nowMs: number
   readonly wallMs: number
 }
 
 /** The wall clock's reading at a record's time. Only a record that seems to lie in the future was written while the leader's time was ahead. */
-export function onWallClock(atMs: number, { nowMs, wallMs }: Instant): number {
+export function onWallClock(atMs: number, { nowMs, wallMs }: ScheduleTime): number {
   return atMs <= wallMs ? atMs : atMs - (nowMs - wallMs)
 }
 
 /** All times that passed without a leader make one run, which serves the latest of them. */
-export function scheduleStep(view: View, job: Service, run: Run | undefined, instant: Instant): PlanStep {
+export function scheduleStep(view: View, job: Service, run: ServiceRun | undefined, instant: ScheduleTime): PlanStep {
   const [{ id, specVersion, updatedAtMs, runs = [] }, { nowMs, wallMs }] = [job, instant]
   const schedule = view.spec(id, specVersion)?.mode.schedule
-  if (schedule === undefined) return nothing
+  if (schedule === undefined) return emptyStep
   const hasRecords = levelOf(view.cluster) >= 5
   const outcome = run && schedule.overlap === 'skip' ? outcomeOf(run) : undefined
   const aheadMs = nowMs - wallMs
   const busyUntilMs = outcome?.state === 'running' ? Number.POSITIVE_INFINITY : (outcome?.endedAtMs ?? updatedAtMs) - aheadMs
-  if (!hasRecords && busyUntilMs === Number.POSITIVE_INFINITY) return nothing
+  if (!hasRecords && busyUntilMs === Number.POSITIVE_INFINITY) return emptyStep
   const [servedMs, updatedMs] = [servedUntilMs(job, instant, hasRecords), onWallClock(updatedAtMs, instant)]
   // One event stands for all times of a suspension.
   const isRecorded = serviceReasonOf(job.skipped?.why)?.code === 'schedule-suspended'
-  if (schedule.suspended && isRecorded && servedMs > updatedMs) return nothing
+  if (schedule.suspended && isRecorded && servedMs > updatedMs) return emptyStep
   let fromMs = nextTime(schedule, Math.max(hasRecords ? updatedMs : busyUntilMs, servedMs))
   // A time that has had its run under a wrong clock gets no second one.
   while (fromMs !== undefined && runs.some(({ scheduledForMs }) => scheduledForMs === fromMs)) fromMs = nextTime(schedule, fromMs)
-  if (fromMs === undefined) return nothing
+  if (fromMs === undefined) return emptyStep
   if (fromMs > wallMs) return { ops: [], wakeAtMs: fromMs + aheadMs }
   const now = (...ops: readonly Op[]): PlanStep => ({ ops, wakeAtMs: undefined })
   const start = { op: 'job.start', id, specVersion, wallMs } as const
@@ -65,7 +65,7 @@ export function scheduleStep(view: View, job: Service, run: Run | undefined, ins
 }
 
 /** The time up to which the schedule has been served or skipped. After the clock was set back, that is the start of the last run. */
-function servedUntilMs({ scheduledAtMs = 0, runs = [] }: Service, instant: Instant, hasRecords: boolean): number {
+function servedUntilMs({ scheduledAtMs = 0, runs = [] }: Service, instant: ScheduleTime, hasRecords: boolean): number {
   const { wallMs } = instant
   if (!hasRecords) return scheduledAtMs > wallMs + setBackMaxMs ? 0 : scheduledAtMs
   const served = runs.map(({ scheduledForMs = 0 }) => scheduledForMs).filter((forMs) => forMs <= wallMs)

@@ -6,8 +6,8 @@ import { claimsOfTask } from '../../../model/traffic/port.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
 import { hasSlotData } from '../autoscale/parking.js'
-import { movesAllowed, orderAcrossNodes, type Policy, policyOf } from '../rollout/policy.js'
-import { Freshness } from '../update.js'
+import { movesAllowed, orderAcrossNodes, policyOf, type RolloutPolicy } from '../rollout/policy.js'
+import { TaskFreshness } from '../update.js'
 
 export interface RebalanceBlocker {
   /** `pinned` lasts while the spec does. `restless` ends by itself, and so does `rollout` unless it is paused. */
@@ -15,8 +15,8 @@ export interface RebalanceBlocker {
   readonly reason: string
 }
 
-export interface Pace {
-  readonly policy: Policy
+export interface RebalanceLimits {
+  readonly policy: RolloutPolicy
   /** The most moves at once. */
   readonly width: number
 }
@@ -24,7 +24,7 @@ export interface Pace {
 /** A wave is one command, and is kept in the service's record. More moves would make both large. */
 const waveMax = 250
 
-export function paceOf(view: View, service: Service, spec: ResolvedServiceSpec): Pace {
+export function paceOf(view: View, service: Service, spec: ResolvedServiceSpec): RebalanceLimits {
   const policy = { ...policyOf(view, service, spec), order: orderAcrossNodes(service, spec) }
   let serving = 0
   for (const { node, steady } of sharesOf(view.taskCounts(service.id)))
@@ -40,7 +40,7 @@ export function rebalanceBlocker(view: View, service: Service, spec: ResolvedSer
   if (shares.length === 0) return undefined
   if (service.rollout !== undefined && !hasEnded(service.rollout))
     return { kind: 'rollout', reason: 'its rollout has not finished' }
-  const freshness = new Freshness(view, service, spec)
+  const freshness = new TaskFreshness(view, service, spec)
   const isRestless = shares.some(
     (share) =>
       share.holding > share.steady.size || view.node(share.node)?.availability === 'drain' || !freshness.isCurrent(share),

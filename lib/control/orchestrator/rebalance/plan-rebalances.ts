@@ -12,7 +12,7 @@ import { instantReports } from '../../../model/tasks/reports.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/view.js'
 import { Mover } from '../../../scheduler/index.js'
-import { nothing, type PlanStep } from '../plan.js'
+import { emptyStep, type PlanStep } from '../plan.js'
 import { TaskRanking } from '../stops/task-ranking.js'
 import { paceOf, rebalanceBlocker } from './blockers.js'
 import { settleMs, unsettledNodes } from './settling.js'
@@ -50,7 +50,7 @@ function byPolicy({ view, nowMs, mover, unsettled }: Pass, service: Service, spe
   const retryAtMs = rebalance?.state === 'stopped' ? rebalance.atMs + retryAfterMs : 0
   const settledAtMs = Math.max(Math.max(updatedAtMs, autoscaled?.atMs ?? 0) + settleMs, retryAtMs)
   if (nowMs < settledAtMs) return { ops: [], wakeAtMs: settledAtMs }
-  if (rebalanceBlocker(view, service, spec) !== undefined) return nothing
+  if (rebalanceBlocker(view, service, spec) !== undefined) return emptyStep
   const { count } = mover.movesFor(service, spec, { most: 0, closed: new Set(unsettled().keys()) })
   const wakeAtMs = [...unsettled().values()].reduce<number | undefined>(earlier, undefined)
   return { ops: count > 0 ? [{ op: 'rebalance.begin', id, isAutomatic: true }] : [], wakeAtMs }

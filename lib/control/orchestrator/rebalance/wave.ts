@@ -8,10 +8,10 @@ import { taskText } from '../../../model/tasks/task-status.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { silentPreparingMs } from '../rollout/failure.js'
-import { type Policy, timeToHealthMs } from '../rollout/policy.js'
+import { type RolloutPolicy, timeToHealthMs } from '../rollout/policy.js'
 import { isMeantToRun, isServing, nodeIsGone } from '../task-predicates.js'
 
-export interface Wave {
+export interface RebalanceWave {
   isOver: boolean
   moved: number
   /** Why the first move that failed did so. */
@@ -21,8 +21,8 @@ export interface Wave {
   wakeAtMs: number | undefined
 }
 
-export function waveOf(view: View, { moves }: RebalanceRecord, policy: Policy, nowMs: number): Wave {
-  const wave: Wave = { isOver: true, moved: 0, failure: undefined, overdue: [], wakeAtMs: undefined }
+export function waveOf(view: View, { moves }: RebalanceRecord, policy: RolloutPolicy, nowMs: number): RebalanceWave {
+  const wave: RebalanceWave = { isOver: true, moved: 0, failure: undefined, overdue: [], wakeAtMs: undefined }
   for (const move of moves) {
     const [from, to] = [view.task(move.from), view.task(move.to)]
     const isScaledAway = [from, to].every((task) => task === undefined || task.desired === 'remove')
@@ -44,7 +44,7 @@ export function waveOf(view: View, { moves }: RebalanceRecord, policy: Policy, n
   return wave
 }
 
-function deadlineOf(task: Task, policy: Policy): number {
+function deadlineOf(task: Task, policy: RolloutPolicy): number {
   const hasStarted = task.observed === 'starting' || task.observed === 'running'
   return task.observedAtMs + (hasStarted ? timeToHealthMs(policy, task) : Math.max(policy.progressDeadlineMs, silentPreparingMs))
 }

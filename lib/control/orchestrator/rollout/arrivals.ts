@@ -23,13 +23,13 @@ export function awaitedPortsOf(view: View, service: Service, task: Task, success
   return spec?.task.ready || effectiveHealth(spec?.task.health, undefined) ? [] : routedIn(spec)
 }
 
-export interface Arrival {
+export interface ArrivingTask {
   readonly task: Task
   readonly ports: readonly TaskPort[]
 }
 
 /** The moved tasks that the leader has to probe. */
-export function arrivalsOf(view: View, service: Service): readonly Arrival[] {
+export function arrivalsOf(view: View, service: Service): readonly ArrivingTask[] {
   if (service.spec.routes === undefined) return []
   return [...view.taskCounts(service.id).eventful].flatMap((slot) => {
     const [first, task] = servingIn(view, service, slot)

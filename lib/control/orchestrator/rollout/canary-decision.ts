@@ -11,12 +11,12 @@ import { taskText } from '../../../model/tasks/task-status.js'
 import { isMeantToRun, isOver, isServing, mayFailForever, nodeIsGone } from '../task-predicates.js'
 import type { Canaries } from './canary-tasks.js'
 import { hasCanariesBeside, type RolloutContext } from './context.js'
-import { type Failure, nameOf } from './failure.js'
+import { nameOf, type RolloutFailure } from './failure.js'
 import type { SlotSummary } from './slot-summary.js'
 import { countsOutage } from './unobserved.js'
 
 /** The sum of what the proxies have counted. It lives in the leader's memory, and the planner runs again when it changes. */
-export interface Traffic extends VersionCounts {
+export interface CanaryTraffic extends VersionCounts {
   readonly period: string
   /** The leader's time when it asked the proxies. */
   readonly requestedAtMs: number
@@ -25,17 +25,17 @@ export interface Traffic extends VersionCounts {
 }
 
 /** Takes a service id. Undefined until the proxies have been asked. */
-export type TrafficOf = (service: string) => Traffic | undefined
+export type TrafficOf = (service: string) => CanaryTraffic | undefined
 
 export type CanaryDecision =
-  | { readonly type: 'failed'; readonly failure: Failure }
+  | { readonly type: 'failed'; readonly failure: RolloutFailure }
   | { readonly type: 'watching'; readonly sinceMs: number; readonly reason?: string }
   | { readonly type: 'promoted'; readonly reason: string }
   | { readonly type: 'waits'; readonly reason: string }
   /** Nothing under way will give this slot a ready canary, so the rollout's deadline runs. */
   | { readonly type: 'stuck'; readonly task: Task | undefined }
   /** The evidence does not suffice. The rollout's deadline runs until it does. */
-  | { readonly type: 'doubted'; readonly failure: Failure }
+  | { readonly type: 'doubted'; readonly failure: RolloutFailure }
 
 const noSlot = 'no slot is left for a canary'
 
@@ -44,7 +44,7 @@ export function decideCanary(
   canary: OpenCanary,
   canaries: Canaries,
   summary: SlotSummary,
-  counted: Traffic | undefined,
+  counted: CanaryTraffic | undefined,
 ): CanaryDecision {
   const { view, service, spec, policy } = context
   const traffic = counted?.period === periodOf(service) && !countsOutage(context) ? counted : undefined

@@ -11,14 +11,14 @@ import type { SlotState } from '../update.js'
 import { hasCanariesBeside, isStopped, type RolloutContext } from './context.js'
 import { retryAtMs } from './failure.js'
 import { attemptEndMs } from './next-version.js'
-import type { Moves } from './replacement.js'
+import type { ReplacementPlan } from './replacement.js'
 import type { SlotSummary } from './slot-summary.js'
 
 export interface Canaries {
   /** The chosen slots, each with its canary if it has one. */
   readonly slots: readonly { readonly slotState: SlotState; readonly task: Task | undefined }[]
-  readonly begun: Moves['begun']
-  readonly takenOver?: Moves['takenOver']
+  readonly begun: ReplacementPlan['begun']
+  readonly takenOver?: ReplacementPlan['takenOver']
   readonly stopped: readonly Task[]
   /** The canaries of slots that the service no longer has. */
   readonly surplus: readonly Task[]

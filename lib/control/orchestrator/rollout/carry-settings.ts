@@ -4,7 +4,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { fieldOf, type Item, itemsOf } from '../../../model/spec/spec-settings.js'
 import type { LastingChange } from '../../../model/tasks/rollout.js'
 
-export interface Carried extends LastingChange {
+export interface CarriedSetting extends LastingChange {
   /** The spec that has the setting's value. */
   readonly from: ServiceSpec
 }
@@ -13,7 +13,7 @@ export interface Carried extends LastingChange {
 const targetOptions: Readonly<Record<string, string>> = { routes: 'port', ports: 'target' }
 
 /** @param changes Oldest first. */
-export function carrySettings(source: ServiceSpec, changes: readonly Carried[]): ServiceSpec {
+export function carrySettings(source: ServiceSpec, changes: readonly CarriedSetting[]): ServiceSpec {
   let spec = source
   for (const from of new Set(changes.map((change) => change.from))) {
     const own = changes.filter((change) => change.from === from)
@@ -65,7 +65,7 @@ function inOrderOf(spec: ServiceSpec, ports: ReadonlyMap<string, unknown>): read
 }
 
 /** Maps each port to which a later version has moved the task to the port on which `spec` listens. */
-function earlierTargets(spec: ServiceSpec, from: ServiceSpec, changes: readonly Carried[]): ReadonlyMap<unknown, unknown> {
+function earlierTargets(spec: ServiceSpec, from: ServiceSpec, changes: readonly CarriedSetting[]): ReadonlyMap<unknown, unknown> {
   const pairs = Object.entries(targetOptions).flatMap(([field, option]) => {
     const apart = new Set(changes.flatMap(({ path, madeVersion }) => (madeVersion && path[0] === field ? [path[1]] : [])))
     const targetsOf = (each: ServiceSpec) =>

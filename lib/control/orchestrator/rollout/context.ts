@@ -7,16 +7,16 @@ import type { PortWait } from '../../../protocol/store/resources/service/port-wa
 import type { View } from '../../../protocol/store/view.js'
 import type { StartGate } from '../start-condition-state.js'
 import type { TaskRanking } from '../stops/task-ranking.js'
-import type { Freshness } from '../update.js'
-import type { Policy } from './policy.js'
+import type { TaskFreshness } from '../update.js'
+import type { RolloutPolicy } from './policy.js'
 
 export interface RolloutContext {
   readonly view: View
   readonly service: Service
   readonly spec: ResolvedServiceSpec
   readonly nowMs: number
-  readonly policy: Policy
-  readonly freshness: Freshness
+  readonly policy: RolloutPolicy
+  readonly freshness: TaskFreshness
   readonly ranking: TaskRanking
   readonly reports: Reports
   readonly gate: StartGate
@@ -25,10 +25,10 @@ export interface RolloutContext {
   /** Set until the version's routed ports have accepted a connection. Its running tasks prove nothing meanwhile. */
   readonly port?: PortWait | undefined
   /** Set until the version of an update has passed in a slot. */
-  readonly trial?: Trial | undefined
+  readonly trial?: VersionTrial | undefined
 }
 
-export interface Trial {
+export interface VersionTrial {
   /** The slots that may depend on the new version. */
   readonly slots: ReadonlySet<number>
   /** One of them has a task of that version that will pass or fail. */

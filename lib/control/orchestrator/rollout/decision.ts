@@ -12,17 +12,17 @@ import { rebuildHold } from '../../../protocol/store/resources/cluster/rebuild.j
 import { networkProblemOf } from '../../../protocol/store/resources/routed/tunnels.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { placementBlocker, summaryOf } from '../../../scheduler/index.js'
-import type { Silence } from '../fencing.js'
+import type { NodeSilence } from '../fencing.js'
 import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
 import { taskTier } from '../stops/task-ranking.js'
 import { isLeftUnhealthy } from '../task-predicates.js'
 import type { CanaryDecision } from './canary-decision.js'
 import { awaitsNetwork, type RolloutContext } from './context.js'
-import { type Failure, nameOf } from './failure.js'
+import { nameOf, type RolloutFailure } from './failure.js'
 import { hasTooManyFailures } from './policy.js'
 import { confirmAfterMs, proofOf } from './proof.js'
-import type { Moves } from './replacement.js'
+import type { ReplacementPlan } from './replacement.js'
 import { rollbackOp } from './rollback.js'
 import type { SlotSummary } from './slot-summary.js'
 
@@ -36,8 +36,8 @@ export const noRolloutDecision: RolloutDecision = { ops: [], wakeAtMs: undefined
 export function decideRollout(
   context: RolloutContext,
   summary: SlotSummary,
-  moves: Moves,
-  silence: Silence,
+  moves: ReplacementPlan,
+  silence: NodeSilence,
   canary?: CanaryDecision,
 ): RolloutDecision {
   const { view, service, spec, policy, gate, port, nowMs } = context
@@ -97,7 +97,7 @@ function blocked(
   rollout: Rollout,
   step: RolloutStep,
   summary: SlotSummary,
-  unready: Failure | undefined,
+  unready: RolloutFailure | undefined,
 ): RolloutDecision {
   if (unready !== undefined) return stuck(context, rollout, step, unready)
   if (summary.unobserved !== undefined && summary.failedAgain.size === 0)
@@ -135,13 +135,13 @@ function followCanary(
   return { ...noRolloutDecision, ops: [...record(context, rollout, step).ops, advance] }
 }
 
-function unreadyIn(context: RolloutContext, task: Task | undefined): Failure | undefined {
+function unreadyIn(context: RolloutContext, task: Task | undefined): RolloutFailure | undefined {
   if (task && isLeftUnhealthy(context.view, task)) return { task, reason: `${nameOf(context, task)} ${taskText(task)}` }
   return task && isUnready(task) ? { task, reason: `${nameOf(context, task)} is ${taskText(task)}` } : undefined
 }
 
 /** Lets the deadline run, and fails the rollout at its end. */
-function stuck(context: RolloutContext, rollout: Rollout, step: RolloutStep, { reason, task }: Failure): RolloutDecision {
+function stuck(context: RolloutContext, rollout: Rollout, step: RolloutStep, { reason, task }: RolloutFailure): RolloutDecision {
   const { view, service, policy, nowMs } = context
   // Data may take hours to return from a backup. A rollback would undo the change that lets it return, such as a new constraint.
   const [hold] = (view.cluster?.rebuild ? pendingTasks(view, service.id) : []).flatMap((each) => {
@@ -172,7 +172,7 @@ function record({ service }: RolloutContext, rollout: Rollout, step: RolloutStep
 }
 
 /** Rolls back where the policy asks for it and a good version can be restored. Otherwise pauses. */
-function halt(context: RolloutContext, step: RolloutStep, { reason, task }: Failure): RolloutDecision {
+function halt(context: RolloutContext, step: RolloutStep, { reason, task }: RolloutFailure): RolloutDecision {
   const { view, service, policy } = context
   // A rollback would kill the task, which may be in the middle of a migration.
   const isSlow =
@@ -199,7 +199,7 @@ function lastUnobserved({ kept = [], unobserved }: RolloutContext['service']): R
   return kept.findLast(({ verdict, specVersion }) => verdict === 'unproven' && specVersion <= (unobserved?.specVersion ?? 0))
 }
 
-function pause({ service }: RolloutContext, step: RolloutStep, { reason, task }: Failure): RolloutDecision {
+function pause({ service }: RolloutContext, step: RolloutStep, { reason, task }: RolloutFailure): RolloutDecision {
   const paused: RolloutStep = { ...step, phase: 'paused', reason, ...(task && { failedTask: taskId(task) }) }
   return halted({ op: 'rollout.step', id: service.id, step: paused })
 }
@@ -209,7 +209,7 @@ function halted(op: Op): RolloutDecision {
 }
 
 /** The policy tolerates the failures, but a service with two versions must not be called completed. */
-function leftBehind({ view, service }: RolloutContext, slots: number): Failure {
+function leftBehind({ view, service }: RolloutContext, slots: number): RolloutFailure {
   const [task] = [...view.taskCounts(service.id).failures].sort((a, b) => b.handle - a.handle)
   return {
     task,

@@ -16,7 +16,7 @@ import type { SlotState } from '../update.js'
 import type { RolloutContext } from './context.js'
 import { timeToHealthMs } from './policy.js'
 
-export interface Failure {
+export interface RolloutFailure {
   readonly reason: string
   readonly task?: Task | undefined
 }
@@ -28,7 +28,7 @@ export const silentPreparingMs = 10 * 60_000
  * A task of the rollout that has ended by its own fault. The plan that reports the task also marks it as replaced, so every
  * leader counts it exactly once. Restarts count too, and so does a crash after `monitorMs`.
  */
-export function crashIn(context: RolloutContext, rollout: Rollout, slot: Slot): Failure | undefined {
+export function crashIn(context: RolloutContext, rollout: Rollout, slot: Slot): RolloutFailure | undefined {
   for (const task of slot.tasks) {
     if (task.specVersion < rollout.specVersion || !isMeantToRun(task)) continue
     const detail = faultOf(context, rollout, slot, task)
@@ -103,7 +103,7 @@ function releasedAtMs(view: View, { service, slot }: Task): number {
   return Math.max(...Array.from(view.tasksOfSlot(service, slot), (each) => Math.max(each.observedAtMs, each.stopAtMs ?? 0)))
 }
 
-export function missedDeadline(context: RolloutContext, task: Task): Failure {
+export function missedDeadline(context: RolloutContext, task: Task): RolloutFailure {
   const key = context.service.rollout?.rollback === undefined ? 'update' : 'rollback'
   const limit = `within ${timeToHealthMs(context.policy, task) / 1000} s (${key}.progressDeadlineMs)`
   const own = taskReason(task)

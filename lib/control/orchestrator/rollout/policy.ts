@@ -12,7 +12,7 @@ import { mayHaveImageData } from '../../../protocol/store/resources/volume/image
 import { hasHoldingSlotVolume } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
-export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism' | 'skipPortCheck' | 'canary'>> {
+export interface RolloutPolicy extends Required<Omit<UpdatePolicy, 'parallelism' | 'skipPortCheck' | 'canary'>> {
   /** Undefined: one slot first, then as many as are done. Infinity: all. */
   readonly parallelism: number | undefined
   readonly minRunning: number
@@ -28,7 +28,7 @@ const defaultInterruptedPart = 0.1
 /** A task that is pending for this long has found no capacity. The scheduler runs right after the plan that creates a task. */
 export const placementMs = 200
 
-export function policyOf(view: View, service: Service, spec: ResolvedServiceSpec): Policy {
+export function policyOf(view: View, service: Service, spec: ResolvedServiceSpec): RolloutPolicy {
   // A start-first successor would begin with an empty volume at its image's VOLUME.
   const hasImageData = mayHaveImageData(view, service, lastGood(service.kept)?.specVersion ?? 1)
   const policy = policyOfSpec(service, spec, hasImageData ? 'stop-first' : undefined)
@@ -43,7 +43,7 @@ export function policyOfSpec(
   { spec: inputSpec, rollout }: Pick<Service, 'spec' | 'rollout'>,
   { task }: ResolvedServiceSpec,
   usualOrder = defaultOrder(task),
-): Policy {
+): RolloutPolicy {
   const { update = {} } = inputSpec
   const rollback = rollout?.phase === 'rolled-back' ? undefined : rollout?.rollback
   const own: UpdatePolicy = rollback === undefined ? update : (rollback.policy ?? inputSpec.rollback ?? {})
@@ -68,12 +68,12 @@ export function orderAcrossNodes({ spec }: Pick<Service, 'spec'>, { task }: Reso
 }
 
 /** The time that a starting task has to get healthy. */
-export function timeToHealthMs({ progressDeadlineMs, isDeadlineExplicit }: Policy, task: Task): number {
+export function timeToHealthMs({ progressDeadlineMs, isDeadlineExplicit }: RolloutPolicy, task: Task): number {
   return isDeadlineExplicit ? progressDeadlineMs : Math.max(progressDeadlineMs, reportedDeadlineMs(task))
 }
 
 /** Counts over the slots of a service. */
-export interface Counts {
+export interface PolicyCounts {
   readonly total: number
   /** Slots with a running task of any version. */
   readonly serving: number
@@ -87,39 +87,39 @@ export interface Counts {
 }
 
 /** How long a new task runs before its slot makes way for the next. A fixed parallelism does not wait for `monitorMs`. */
-export function settleMs({ parallelism, monitorMs, delayMs }: Policy): number {
+export function settleMs({ parallelism, monitorMs, delayMs }: RolloutPolicy): number {
   return parallelism === undefined ? Math.max(monitorMs, delayMs) : delayMs
 }
 
 /** How long an old task stays beside its running successor: for the whole monitoring, where that does not slow the rollout. */
-export function overlapMs({ parallelism, monitorMs }: Policy, total: number): number {
+export function overlapMs({ parallelism, monitorMs }: RolloutPolicy, total: number): number {
   return parallelism === undefined || parallelism >= total ? monitorMs : 0
 }
 
 /** The most slots that are interrupted, or moved, at once. */
-function widthOf({ parallelism }: Policy, total: number): number {
+function widthOf({ parallelism }: RolloutPolicy, total: number): number {
   return parallelism ?? Math.max(1, Math.floor(total * defaultInterruptedPart))
 }
 
 /** How many running tasks may be stopped now although no successor runs. Updates, drains and moves share this budget. */
-export function stopsAllowed(policy: Policy, { total, serving, down }: Counts): number {
+export function stopsAllowed(policy: RolloutPolicy, { total, serving, down }: PolicyCounts): number {
   return Math.max(0, Math.min(widthOf(policy, total) - down, serving - policy.minRunning))
 }
 
 /** How many more slots may begin their update now. */
-export function updatesAllowed(policy: Policy, counts: Counts): number {
+export function updatesAllowed(policy: RolloutPolicy, counts: PolicyCounts): number {
   const { down, doubled, settling, done } = counts
   const paced = (policy.parallelism ?? Math.max(1, done)) - down - doubled - settling
   return Math.max(0, policy.order === 'start-first' ? paced : Math.min(paced, movesAllowed(policy, counts)))
 }
 
 /** How many more tasks may begin to leave their node now. A move keeps the version, so nothing has to be monitored. */
-export function movesAllowed(policy: Policy, counts: Counts): number {
+export function movesAllowed(policy: RolloutPolicy, counts: PolicyCounts): number {
   const most = policy.order === 'start-first' ? widthOf(policy, counts.total) : stopsAllowed(policy, counts)
   return Math.max(0, most - counts.doubled)
 }
 
 /** True if so many slots have failed that `onFailure` applies. */
-export function hasTooManyFailures({ onFailure, maxFailureRatio }: Policy, failed: number, total: number): boolean {
+export function hasTooManyFailures({ onFailure, maxFailureRatio }: RolloutPolicy, failed: number, total: number): boolean {
   return onFailure !== 'continue' && failed > 0 && failed / Math.max(total, failed) > maxFailureRatio
 }

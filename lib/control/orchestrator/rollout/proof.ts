@@ -1,18 +1,22 @@
 /** Decides whether a service's current version has proved itself. Pure. */
 import { levelOf } from '../../../model/level.js'
 import { hasEnded, isProven } from '../../../model/tasks/rollout.js'
-import type { Silence } from '../fencing.js'
-import { nothing, type PlanStep } from '../plan.js'
+import type { NodeSilence } from '../fencing.js'
+import { emptyStep, type PlanStep } from '../plan.js'
 import type { RolloutContext } from './context.js'
 import type { SlotSummary } from './slot-summary.js'
 
 /** `unconfirmed`: a task seems to have run for `monitorMs`, but its node may have died meanwhile. */
-export type Proof = 'none' | 'unconfirmed' | 'confirmed'
+export type VersionProof = 'none' | 'unconfirmed' | 'confirmed'
 
 /** A node's first contact with a leader may change no table, so the planner looks again after this time. */
 export const confirmAfterMs = 250
 
-export function proofOf({ view, service, port }: RolloutContext, { done }: SlotSummary, { isUnreported }: Silence): Proof {
+export function proofOf(
+  { view, service, port }: RolloutContext,
+  { done }: SlotSummary,
+  { isUnreported }: NodeSilence,
+): VersionProof {
   if (done === 0 || port !== undefined) return 'none'
   const witnesses = [...view.runningOfService(service.id).keys()].filter((id) => view.node(id)?.state !== 'down')
   // Without running tasks, the slots are done because their tasks have completed.
@@ -21,12 +25,12 @@ export function proofOf({ view, service, port }: RolloutContext, { done }: SlotS
 }
 
 /** Records the proof of a version that no rollout watches, so that it outlives the tasks: a scale to zero, a restart, a restore. */
-export function planProof(context: RolloutContext, summary: SlotSummary, silence: Silence): PlanStep {
+export function planProof(context: RolloutContext, summary: SlotSummary, silence: NodeSilence): PlanStep {
   const { view, service, nowMs } = context
   const { id, specVersion, rollout } = service
-  if (levelOf(view.cluster) < 5 || isProven(service) || (rollout !== undefined && !hasEnded(rollout))) return nothing
-  if (context.ranking.isCutOff) return nothing
+  if (levelOf(view.cluster) < 5 || isProven(service) || (rollout !== undefined && !hasEnded(rollout))) return emptyStep
+  if (context.ranking.isCutOff) return emptyStep
   const proof = proofOf(context, summary, silence)
   if (proof === 'confirmed') return { ops: [{ op: 'service.proved', id, specVersion }], wakeAtMs: undefined }
-  return proof === 'none' ? nothing : { ops: [], wakeAtMs: nowMs + confirmAfterMs }
+  return proof === 'none' ? emptyStep : { ops: [], wakeAtMs: nowMs + confirmAfterMs }
 }

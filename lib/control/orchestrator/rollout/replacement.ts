@@ -18,10 +18,10 @@ import { awaitsNetwork, isHeld, type RolloutContext } from './context.js'
 import { retryAtMs } from './failure.js'
 import { versionForMove } from './next-version.js'
 import { movesAllowed, orderAcrossNodes, overlapMs, stopsAllowed, updatesAllowed } from './policy.js'
-import { type Resting, restingOutdated } from './resting.js'
-import type { Replacement, SlotSummary } from './slot-summary.js'
+import { type RestingSlots, restingOutdated } from './resting.js'
+import type { SlotReplacement, SlotSummary } from './slot-summary.js'
 
-export interface Moves {
+export interface ReplacementPlan {
   /** Slots that get a successor. With `startsFirst`, it starts beside the task whatever the policy's order. */
   readonly begun: readonly { readonly slotState: SlotState; readonly specVersion: number; readonly startsFirst?: boolean }[]
   /** Tasks that stop while the other task of their replacement stays. */
@@ -34,10 +34,10 @@ export interface Moves {
   readonly takenOver?: ReadonlySet<number> | undefined
 }
 
-export const noMoves: Moves = { begun: [], stopped: [], stranded: [], replaced: [] }
+export const noMoves: ReplacementPlan = { begun: [], stopped: [], stranded: [], replaced: [] }
 
 /** Updates the summary's counts with each choice, so that later choices see what is left of the budget. */
-export function nextMoves(context: RolloutContext, summary: SlotSummary, resting: Resting): Moves {
+export function nextMoves(context: RolloutContext, summary: SlotSummary, resting: RestingSlots): ReplacementPlan {
   const { view, service, spec, freshness } = context
   const needsCapacity = summary.leaving.length > 0 || summary.replacements.some(({ isUnplaced }) => isUnplaced)
   const isFull = needsCapacity && !hasCapacityFor(view, service, spec, () => true)
@@ -51,7 +51,7 @@ export function nextMoves(context: RolloutContext, summary: SlotSummary, resting
 }
 
 /** True if the successor has run for long enough to take over. */
-function isRelieved(context: RolloutContext, summary: SlotSummary, { task, successor }: Replacement): boolean {
+function isRelieved(context: RolloutContext, summary: SlotSummary, { task, successor }: SlotReplacement): boolean {
   const { view, service, policy, port, freshness } = context
   if (!isServing(successor) || isFailing(successor)) return false
   const isSilent = awaitedPortsOf(view, service, task, successor).length > 0
@@ -86,7 +86,7 @@ function interruptedTasks(
   const canWait =
     policy.order === 'start-first' &&
     (summary.doubled > cramped.length || (cramped.length > 0 && summary.waitsUntil(summary.drainedAtMs)))
-  const needsItsCapacity = ({ task, successor }: Replacement): boolean => {
+  const needsItsCapacity = ({ task, successor }: SlotReplacement): boolean => {
     if (view.node(task.node ?? '')?.isStalled) return false
     const owners = [
       ...volumeOwnersOfTask(view, successor).map(({ node }) => node),
@@ -117,13 +117,17 @@ function interruptedTasks(
 function awaitsTrial(
   { service, trial, policy }: RolloutContext,
   summary: SlotSummary,
-  { task, successor }: Replacement,
+  { task, successor }: SlotReplacement,
 ): boolean {
   if (!trial?.isActive || trial.slots.has(task.slot) || policy.parallelism !== undefined) return false
   return successor.specVersion === service.specVersion && summary.done === 0 && summary.down + summary.settling > 0
 }
 
-function beginMoves(context: RolloutContext, summary: SlotSummary, { isFull }: { readonly isFull: boolean }): Moves['begun'] {
+function beginMoves(
+  context: RolloutContext,
+  summary: SlotSummary,
+  { isFull }: { readonly isFull: boolean },
+): ReplacementPlan['begun'] {
   const { worthOf } = context.ranking
   const mayOverlap = orderAcrossNodes(context.service, context.spec) === 'start-first'
   const allowed = movesAllowed(context.policy, summary)
@@ -144,7 +148,7 @@ function beginMoves(context: RolloutContext, summary: SlotSummary, { isFull }: {
  * Takes the tasks that are missed least first, and of these the lowest slots. A slot whose successor has failed gets one more
  * attempt, after all other slots.
  */
-function beginUpdates(context: RolloutContext, summary: SlotSummary, resting: Resting): Moves['begun'] {
+function beginUpdates(context: RolloutContext, summary: SlotSummary, resting: RestingSlots): ReplacementPlan['begun'] {
   const count = isHeld(context) || awaitsNetwork(context) ? 0 : updatesAllowed(context.policy, summary)
   if (count === 0) return []
   const { specVersion } = context.service

@@ -10,7 +10,7 @@ import { restoresSingleRun } from './completed-runs.js'
 import type { RolloutContext } from './context.js'
 
 /** The steady slots whose tasks may stay on their nodes. */
-export interface Resting {
+export interface RestingSlots {
   readonly count: number
   /** New slots that need nothing from the plan. They are not part of `count`. */
   readonly newCount: number
@@ -25,13 +25,20 @@ export interface Resting {
   readonly slowest?: string | undefined
 }
 
-export const noneResting: Resting = { count: 0, newCount: 0, outdated: [], outdatedCount: 0, recent: new Map(), witnesses: [] }
+export const noneResting: RestingSlots = {
+  count: 0,
+  newCount: 0,
+  outdated: [],
+  outdatedCount: 0,
+  recent: new Map(),
+  witnesses: [],
+}
 
 /** A node whose reports are older than this is not merely between two heartbeats. */
 const laggingMs = 3_000
 
 /** `restless` lists the other slots, ascending. The cost grows with their number and with the nodes, not with the replicas. */
-export function surveyOf(context: RolloutContext): { readonly resting: Resting; readonly restless: Uint32Array } {
+export function surveyOf(context: RolloutContext): { readonly resting: RestingSlots; readonly restless: Uint32Array } {
   const { view, service, freshness, policy, nowMs, reports } = context
   const taskCounts = view.taskCounts(service.id)
   const read = isStable(context, taskCounts) ? taskCounts.eventful : taskCounts.unsteady
@@ -102,7 +109,7 @@ function isStable({ view, service, freshness }: RolloutContext, taskCounts: Task
 /** From each outdated share, the lowest `count` slots that `accepts` takes. The lowest `count` overall are among them. */
 export function* restingOutdated(
   { view, service }: RolloutContext,
-  { outdated }: Resting,
+  { outdated }: RestingSlots,
   count: number,
   accepts: (slotState: SlotState) => boolean,
 ): Generator<SlotState> {

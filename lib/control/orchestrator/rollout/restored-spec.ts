@@ -13,9 +13,9 @@ import { countAfterWrite, keepingCount, withReplicas } from '../../../protocol/s
 import { resolveIn } from '../../../protocol/store/resources/service/ops.js'
 import { claimPorts } from '../../../protocol/store/resources/service/published-ports.js'
 import type { View } from '../../../protocol/store/view.js'
-import { type Carried, carrySettings } from './carry-settings.js'
+import { type CarriedSetting, carrySettings } from './carry-settings.js'
 
-export interface Restored {
+export interface RestoredSpec {
   readonly spec: ServiceSpec
   /** Why the store would refuse the spec. */
   readonly rejection?: SkeinError
@@ -24,7 +24,7 @@ export interface Restored {
 /** Each try validates a whole spec on the leader. A field with more changes is kept or undone as a whole. */
 const singleTriesMax = 100
 
-export function restoredSpec(view: View, service: Service, cause: RollbackCause): Restored {
+export function restoredSpec(view: View, service: Service, cause: RollbackCause): RestoredSpec {
   const changes = changesSince(view, service, cause.to)
   // Where only added or removed ports set the versions apart, those ports are what the rollback undoes.
   if (differsInVersion(view, service, cause.to)) {
@@ -38,16 +38,16 @@ export function restoredSpec(view: View, service: Service, cause: RollbackCause)
 }
 
 /** A port of the node may be why the tasks found no capacity, and would then fail the rescue too. */
-function bindsUntriedPort(good: ResolvedServiceSpec | undefined, { spec, rejection }: Restored): boolean {
+function bindsUntriedPort(good: ResolvedServiceSpec | undefined, { spec, rejection }: RestoredSpec): boolean {
   if (good === undefined || rejection !== undefined) return false
   const tried = claimsOfTask(good.task)
   return claimsOf(spec).bound.some((claim) => !tried.some((other) => collide(claim, other)))
 }
 
-function restoredWith(view: View, service: Service, cause: RollbackCause, changes: readonly Carried[]): Restored {
+function restoredWith(view: View, service: Service, cause: RollbackCause, changes: readonly CarriedSetting[]): RestoredSpec {
   const { id, spec: present, kept } = service
   const source = view.spec(id, cause.to)?.source ?? present
-  const guarded = (some: readonly Carried[]) =>
+  const guarded = (some: readonly CarriedSetting[]) =>
     checked(view, service, cause, keepingGuards(present.routes, carrySettings(source, some), source))
   const isRescue = cause.failure !== undefined
   // A guard comes off only if somebody reads the warning, and the record shows that the guard came with a version.
@@ -75,7 +75,7 @@ export function differsInVersion(view: View, service: Service, to: number): bool
 }
 
 /** Oldest first. A change has the value with which its version ended, whatever later versions have made of it. */
-function changesSince(view: View, service: Service, to: number): readonly Carried[] {
+function changesSince(view: View, service: Service, to: number): readonly CarriedSetting[] {
   const { id, spec, kept = [], lasting = [], scaledVersion = 0 } = service
   const changes = lasting
     .filter(({ specVersion }) => specVersion > to)
@@ -89,21 +89,24 @@ function changesSince(view: View, service: Service, to: number): readonly Carrie
   return [...changes.filter((change) => !isScale(change)), ...asTheyAre(service, ['mode', 'autoscale', 'availability'])]
 }
 
-function isScale({ path: [field], madeVersion }: Carried): boolean {
+function isScale({ path: [field], madeVersion }: CarriedSetting): boolean {
   return !madeVersion && (field === 'mode' || field === 'autoscale')
 }
 
-function asTheyAre({ spec, specVersion }: Service, fields: readonly string[]): readonly Carried[] {
+function asTheyAre({ spec, specVersion }: Service, fields: readonly string[]): readonly CarriedSetting[] {
   return fields.map((field) => ({ path: [field], specVersion, from: spec }))
 }
 
 /** Leaves out the changes that the version cannot take, such as an `autoscale` that needs a later reservation. */
-function withWhatFits(changes: readonly Carried[], attempt: (some: readonly Carried[]) => Restored): Restored | undefined {
+function withWhatFits(
+  changes: readonly CarriedSetting[],
+  attempt: (some: readonly CarriedSetting[]) => RestoredSpec,
+): RestoredSpec | undefined {
   const ofFields = (...fields: readonly unknown[]) => changes.filter(({ path }) => fields.includes(path[0]))
   const byField = [...new Set(changes.map(({ path }) => path[0]))].map((field) => ofFields(field))
   const singles = byField.flatMap((group) => (group.length > singleTriesMax ? [] : group.map((change) => [change])))
-  let taken = new Set<Carried>()
-  let found: Restored | undefined
+  let taken = new Set<CarriedSetting>()
+  let found: RestoredSpec | undefined
   // Related fields come first, because one may be valid only with the other.
   for (const group of [[], ofFields('ports', 'routes'), ofFields('mode', 'autoscale', 'availability'), ...byField, ...singles]) {
     if (found !== undefined && group.every((change) => taken.has(change))) continue
@@ -115,7 +118,7 @@ function withWhatFits(changes: readonly Carried[], attempt: (some: readonly Carr
 }
 
 /** Checks what the store will check, because the leader would repeat a refused rollback forever. */
-function checked(view: View, service: Service, { failure }: RollbackCause, inputSpec: ServiceSpec): Restored {
+function checked(view: View, service: Service, { failure }: RollbackCause, inputSpec: ServiceSpec): RestoredSpec {
   const { id, namespace } = service
   const spec = keepingCount(service, inputSpec)
   const count = countAfterWrite(view, service, spec, { isNewVersion: true, atMs: 0 })

@@ -19,27 +19,27 @@ import { endedByItself, isMeantToRun, isServing, mayFailForever, mustLeave } fro
 import type { SlotState } from '../update.js'
 import { hasRunPeriodically } from './completed-runs.js'
 import { isHeld, type RolloutContext } from './context.js'
-import { crashIn, deadlineOf, type Failure, isRepeating, missedDeadline, nameOf } from './failure.js'
+import { crashIn, deadlineOf, isRepeating, missedDeadline, nameOf, type RolloutFailure } from './failure.js'
 import { attemptEndMs, versionFor } from './next-version.js'
-import { type Counts, placementMs, settleMs } from './policy.js'
-import type { Resting } from './resting.js'
+import { type PolicyCounts, placementMs, settleMs } from './policy.js'
+import type { RestingSlots } from './resting.js'
 
 /** A rollout names the node whose report it has awaited for this long. */
 const reportMs = 3_000
 
 /** A slot with a running task, and that task. */
-export interface Serving {
+export interface ServingSlot {
   readonly slotState: SlotState
   readonly task: Task
 }
 
-export interface Replacement extends Serving {
+export interface SlotReplacement extends ServingSlot {
   readonly successor: Task
   /** The successor has found no capacity beside the task. */
   readonly isUnplaced: boolean
 }
 
-export class SlotSummary implements Counts {
+export class SlotSummary implements PolicyCounts {
   total = 0
   serving = 0
   down = 0
@@ -55,12 +55,12 @@ export class SlotSummary implements Counts {
   /** By this time, the tasks that drain outside their slots have released the capacity that a successor could use. */
   drainedAtMs = Number.NEGATIVE_INFINITY
   /** Running tasks without a successor, of an earlier version. */
-  outdated: Serving[] = []
+  outdated: ServingSlot[] = []
   /** Running tasks without a successor, which must leave their node. */
-  readonly leaving: Serving[] = []
+  readonly leaving: ServingSlot[] = []
   /** Outdated tasks that do not run, so that replacing them interrupts nothing. */
   readonly idle: Task[] = []
-  readonly replacements: Replacement[] = []
+  readonly replacements: SlotReplacement[] = []
   /** Successors that have missed their deadline. */
   readonly overdue: Task[] = []
   /** The first new task that may not start because of its data. It has no deadline. */
@@ -74,7 +74,7 @@ export class SlotSummary implements Counts {
   /** Why a task may not make way for its successor. */
   stopBlocker: string | undefined
   /** Failures that the rollout's record does not have yet, by slot. */
-  readonly failures = new Map<number, Failure>()
+  readonly failures = new Map<number, RolloutFailure>()
   /** As in the record, with the new failures. */
   readonly failed: Set<number>
   readonly failedAgain: Set<number>
@@ -87,7 +87,7 @@ export class SlotSummary implements Counts {
   /** A task of the first slot that is down while its host reboots. */
   #rebooting: Task | undefined
 
-  constructor(context: RolloutContext, { count, newCount, outdatedCount, recent, witnesses, slowest }: Resting) {
+  constructor(context: RolloutContext, { count, newCount, outdatedCount, recent, witnesses, slowest }: RestingSlots) {
     const { rollout } = context.service
     this.#context = context
     this.#rollout = isUnderWay(rollout) ? rollout : undefined
@@ -185,7 +185,7 @@ export class SlotSummary implements Counts {
         this.drainedAtMs = Math.max(this.drainedAtMs, stoppedByMs(view, task, task.stopAtMs ?? tasks.at(-1)?.createdAtMs ?? 0))
   }
 
-  #addServing(serving: Serving): void {
+  #addServing(serving: ServingSlot): void {
     const { view, freshness, port } = this.#context
     const { slotState, task } = serving
     const isCurrent = freshness.isCurrent(task)
@@ -221,7 +221,7 @@ export class SlotSummary implements Counts {
     else this.done += slots
   }
 
-  #addReplacement(serving: Serving, successor: Task): void {
+  #addReplacement(serving: ServingSlot, successor: Task): void {
     const isUnplaced = this.isUnplaced(successor)
     const isStranded = isUnplaced && mustLeave(this.#context.view, serving.task)
     this.serving++
@@ -321,7 +321,7 @@ export class SlotSummary implements Counts {
     return true
   }
 
-  #fail(slot: number, failure: Failure): void {
+  #fail(slot: number, failure: RolloutFailure): void {
     if (this.failedAgain.has(slot) || this.failures.has(slot)) return
     this.failures.set(slot, failure)
     if (this.failed.has(slot)) this.failedAgain.add(slot)

@@ -15,14 +15,14 @@ import { lacksNode, lostCapacityEarlier } from '../../../scheduler/index.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks, holderOf } from '../slots.js'
 import { isMeantToRun, isServing, lostItsNode } from '../task-predicates.js'
-import { isHeld, type RolloutContext, type Trial } from './context.js'
+import { isHeld, type RolloutContext, type VersionTrial } from './context.js'
 import { placementMs } from './policy.js'
 
 /** Bounds the record. Further slots are recognised by their tasks, as they are below `trialSlotsLevel`. */
 const storedMax = 100
 
 /** Undefined unless an update waits for its first slot to pass. A canary chooses its own slots. */
-export function* trialOf(context: RolloutContext): Generator<PlanStep, Trial | undefined> {
+export function* trialOf(context: RolloutContext): Generator<PlanStep, VersionTrial | undefined> {
   const { view, service } = context
   const { id, rollout } = service
   if (rollout?.phase !== 'updating' || rollout.done > 0 || context.canary !== undefined || isHeld(context)) return undefined

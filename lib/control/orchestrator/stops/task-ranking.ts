@@ -12,9 +12,9 @@ import { cutOffNodesOf } from '../../../protocol/store/resources/routed/tunnels.
 import { portWaitOf } from '../../../protocol/store/resources/service/port-wait.js'
 import { transferHolding } from '../../../protocol/store/resources/transfer/queries.js'
 import { isSameProgram, runsGoodProgram } from '../program.js'
-import { type Policy, policyOf } from '../rollout/policy.js'
+import { policyOf, type RolloutPolicy } from '../rollout/policy.js'
 import { isServing, nodeIsGone } from '../task-predicates.js'
-import { brokenTunnel, type Uncertainty, uncertaintyOf } from './uncertainty.js'
+import { brokenTunnel, type TaskUncertainty, uncertaintyOf } from './uncertainty.js'
 
 /** From the task that is missed least to the one that is missed most. */
 export const taskTier = {
@@ -37,7 +37,7 @@ export class TaskRanking {
   readonly view: View
   readonly service: Service
   readonly spec: ResolvedServiceSpec
-  readonly policy: Policy
+  readonly policy: RolloutPolicy
   readonly nowMs: number
   readonly reports: Reports
   readonly #isGood = new Map<number, boolean>()
@@ -79,7 +79,7 @@ export class TaskRanking {
   }
 
   /** Why the task's record may be out of date, whatever its state. */
-  uncertaintyOf(task: Task): Uncertainty | undefined {
+  uncertaintyOf(task: Task): TaskUncertainty | undefined {
     const own = uncertaintyOf(this.view, this.reports, task)
     return own ?? (this.isCutOff && this.#cutOffNodes?.has(task.node ?? '') ? brokenTunnel : undefined)
   }

@@ -4,18 +4,18 @@ import { awaitsReport, gapOf, isOpen, type Reports, unobservedText } from '../..
 import type { Task } from '../../../model/tasks/task.js'
 import type { View } from '../../../protocol/store/view.js'
 
-export interface Uncertainty {
+export interface TaskUncertainty {
   readonly why: string
   /** The node will soon report or be marked down. An outage of an engine or a tunnel has no such limit. */
   readonly isBrief: boolean
 }
 
-export const unreported: Uncertainty = { why: 'its node has not reported to the leader yet', isBrief: true }
-export const brokenTunnel: Uncertainty = { why: 'a tunnel of its routed network is broken', isBrief: false }
-const unresponsive: Uncertainty = { why: 'its node is unresponsive', isBrief: true }
+export const nodeUnreported: TaskUncertainty = { why: 'its node has not reported to the leader yet', isBrief: true }
+export const brokenTunnel: TaskUncertainty = { why: 'a tunnel of its routed network is broken', isBrief: false }
+const unresponsive: TaskUncertainty = { why: 'its node is unresponsive', isBrief: true }
 
 /** Undefined if the task's record can be trusted, or if the task has lost its node and so counts as not working. */
-export function uncertaintyOf(view: View, reports: Reports, task: Task): Uncertainty | undefined {
+export function uncertaintyOf(view: View, reports: Reports, task: Task): TaskUncertainty | undefined {
   const node = view.node(task.node ?? '')
   if (node === undefined || node.state === 'down') return undefined
   const gap = gapOf(reports, task)
@@ -23,10 +23,10 @@ export function uncertaintyOf(view: View, reports: Reports, task: Task): Uncerta
   if (node.state !== 'ready') return unresponsive
   // A new leader learns of gaps from the heartbeats. Those of a worker that sends no observations count too.
   const { assumedUntilMs } = reports
-  return assumedUntilMs !== undefined && awaitsReport(reports, { node: node.id }, assumedUntilMs, 1) ? unreported : undefined
+  return assumedUntilMs !== undefined && awaitsReport(reports, { node: node.id }, assumedUntilMs, 1) ? nodeUnreported : undefined
 }
 
-export function waitText(view: View, task: Task, uncertainty: Uncertainty): string {
+export function waitText(view: View, task: Task, uncertainty: TaskUncertainty): string {
   const [service, node] = [view.service(task.service), view.node(task.node ?? '')]
   return unobservedText(`${service?.spec.name}.${task.slot} on ${node?.name}`, uncertainty)
 }

@@ -11,7 +11,7 @@ import { namespaceOfData, type SlotRef, slotsInUse, volumeOwnerOf } from '../../
 import type { View } from '../../../protocol/store/view.js'
 
 /** A service's choice of a mode, and the binding as that service names it. */
-export interface ModeChoice {
+export interface BackupModeChoice {
   readonly service: Service
   readonly binding: string
   readonly setting: MountBackup
@@ -20,7 +20,7 @@ export interface ModeChoice {
 export interface DataMode {
   readonly mode: BackupMode
   /** Absent for the default. */
-  readonly by?: ModeChoice
+  readonly by?: BackupModeChoice
   /** Explains why a service does not get the mode that it asks for. */
   readonly conflict?: string
 }
@@ -30,7 +30,7 @@ const precedence: readonly BackupMode[] = ['command', 'pause', 'live', 'skip']
 
 /** Returns a lookup by binding name. A service that names no mode accepts the choice of another. */
 export function backupModesOf(view: View): (binding: string) => DataMode {
-  const rank = ({ setting }: ModeChoice): number => precedence.indexOf(setting.mode)
+  const rank = ({ setting }: BackupModeChoice): number => precedence.indexOf(setting.mode)
   const all = [...view.services()].flatMap((service) => choicesOf(view, service)).sort((a, b) => rank(a) - rank(b))
   return (name) => {
     if (all.length === 0) return { mode: 'pause' }
@@ -56,7 +56,7 @@ export function backupModesOf(view: View): (binding: string) => DataMode {
 }
 
 /** The tasks in which a backup command runs or will run, including a failed one that has not been replaced. */
-export function commandTasksOf(view: View, { service, binding }: ModeChoice): readonly Task[] {
+export function commandTasksOf(view: View, { service, binding }: BackupModeChoice): readonly Task[] {
   if (service.stopped && view.runningOfService(service.id).size === 0) return []
   return [...view.tasksOfService(service.id)].filter(
     (task) => task.desired !== 'remove' && choicesOfSlot(view, service, task).some((each) => each.binding === binding),
@@ -64,7 +64,11 @@ export function commandTasksOf(view: View, { service, binding }: ModeChoice): re
 }
 
 /** The bindings of a slot for which its service names a mode. A tenant has no say over the data of another namespace. */
-function choicesOfSlot(view: View, service: Service, { specVersion, slot }: Omit<SlotRef, 'service'>): readonly ModeChoice[] {
+function choicesOfSlot(
+  view: View,
+  service: Service,
+  { specVersion, slot }: Omit<SlotRef, 'service'>,
+): readonly BackupModeChoice[] {
   return locationsOfSlot(view, { service: service.id, specVersion, slot }).flatMap(({ target, data }) => {
     const [setting, binding] = [mountBackupAt(service.spec, target), view.volume(data?.name ?? '')]
     if (setting === undefined || binding === undefined || binding.automatic !== undefined) return []
@@ -72,9 +76,9 @@ function choicesOfSlot(view: View, service: Service, { specVersion, slot }: Omit
   })
 }
 
-export function choicesOf(view: View, service: Service): readonly ModeChoice[] {
+export function choicesOf(view: View, service: Service): readonly BackupModeChoice[] {
   if (service.spec.backupModes === undefined) return []
-  const found = new Map<string, ModeChoice>()
+  const found = new Map<string, BackupModeChoice>()
   const add = (slot: number): boolean => {
     const { size } = found
     for (const each of choicesOfSlot(view, service, { specVersion: service.specVersion, slot }))

@@ -17,7 +17,7 @@ import { onWallClock } from '../jobs/schedule.js'
 import type { PlanStep } from '../plan.js'
 import { isMeantToRun } from '../task-predicates.js'
 import { listedMs } from './plan-transfers.js'
-import { dueAfter, keepOf, type Schedule, schedulesOf, servingTaskOf } from './schedules.js'
+import { dueAfter, keepOf, type SlotSnapshotSchedule, schedulesOf, servingTaskOf } from './schedules.js'
 import { absenceOf } from './targets.js'
 
 /** A copy waits this long for a starting task in which `before` can run. A longer wait would make the copy overdue. */
@@ -76,7 +76,7 @@ function isOnlyEngine(view: View, { id }: Node): boolean {
   return [...view.nodes()].every((node) => node.id === id || engineDriverOf(node) === undefined)
 }
 
-function awaitsTask(view: View, schedule: Schedule): boolean {
+function awaitsTask(view: View, schedule: SlotSnapshotSchedule): boolean {
   if (schedule.backup.before === undefined || servingTaskOf(view, schedule) !== undefined) return false
   return [...view.tasksOfService(schedule.service.id)].some((task) => isMeantToRun(task) && rank(task.observed) < rank('running'))
 }

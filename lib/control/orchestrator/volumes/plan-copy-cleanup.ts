@@ -12,13 +12,13 @@ import {
   usesData,
 } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { nothing, type PlanStep } from '../plan.js'
+import { emptyStep, type PlanStep } from '../plan.js'
 import { trialOf } from './trial.js'
 
 export function* planCopyCleanup(view: View, nowMs: number, reports = instantReports): Generator<PlanStep, void> {
   for (const copy of [...view.dataCopies()]) {
     const step = planCleanupOf(view, copy, nowMs, reports)
-    if (step !== nothing) yield step
+    if (step !== emptyStep) yield step
   }
 }
 
@@ -29,12 +29,12 @@ function planCleanupOf(view: View, copy: DataCopy, nowMs: number, reports: Repor
   const isLost =
     kind === 'copy' || kind === 'upload' || copy.retired ? isDropped && !nodeOfCopy(view, copy) : view.node(node) === undefined
   if (isLost) return only({ op: 'spare.forget', id })
-  if (isDropped || isInUse(view, copy) || isRunCopy(copy)) return nothing
+  if (isDropped || isInUse(view, copy) || isRunCopy(copy)) return emptyStep
   // After a restore that was given up midway, the undo copy is the only whole state of the data.
-  if (copy.isUndo && names.some((name) => view.volume(name)?.awaits === 'restore')) return nothing
+  if (copy.isUndo && names.some((name) => view.volume(name)?.awaits === 'restore')) return emptyStep
   if (expiresAtMs !== undefined)
     return expiresAtMs <= nowMs ? only({ op: 'spare.drop', id, kind }) : { ops: [], wakeAtMs: expiresAtMs }
-  if (kind !== 'source' || activeTransferOf(view, names)?.kind === 'restore') return nothing
+  if (kind !== 'source' || activeTransferOf(view, names)?.kind === 'restore') return emptyStep
   const trial = trialOf(view, names, atMs, nowMs, reports)
   // A service that is scaled to 0 has yet to try the data. So has one that was removed after it had failed with it.
   const isUnused = trial.state === 'idle' && !isTried && !slotsWithData(view).some((slot) => usesData(view, slot, names))

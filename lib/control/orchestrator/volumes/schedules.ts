@@ -12,7 +12,7 @@ import type { View } from '../../../protocol/store/view.js'
 import { isServing } from '../task-predicates.js'
 
 /** The data of one slot on one node, which is copied together. */
-export interface Schedule {
+export interface SlotSnapshotSchedule {
   readonly service: Service
   readonly backup: VolumeBackup
   readonly node: string
@@ -23,16 +23,16 @@ export interface Schedule {
 const lateMs = 30_000
 
 /** Schedules with more data come first, because their copies also serve the schedules that they cover. */
-export function schedulesOf(view: View): readonly Schedule[] {
+export function schedulesOf(view: View): readonly SlotSnapshotSchedule[] {
   if (isRehearsal(view)) return []
-  const all: Schedule[] = []
+  const all: SlotSnapshotSchedule[] = []
   for (const service of view.services()) if (service.spec.backup) all.push(...ofService(view, service, service.spec.backup))
   return all.sort((a, b) => b.names.length - a.names.length)
 }
 
-function ofService(view: View, service: Service, backup: VolumeBackup): readonly Schedule[] {
+function ofService(view: View, service: Service, backup: VolumeBackup): readonly SlotSnapshotSchedule[] {
   const { id, specVersion, parked = [] } = service
-  const found = new Map<string, Schedule>()
+  const found = new Map<string, SlotSnapshotSchedule>()
   const add = (slot: SlotRef): boolean => {
     const { size } = found
     for (const node of new Set(boundDataOfTask(view, slot).flatMap(({ name }) => volumeOwnerOf(view, name)?.node ?? []))) {
@@ -62,7 +62,7 @@ export function copiedWith(view: View, slot: SlotRef & Pick<Task, 'node'>): read
 }
 
 /** The task in which the schedule's `before` runs. */
-export function servingTaskOf(view: View, schedule: Schedule): Task | undefined {
+export function servingTaskOf(view: View, schedule: SlotSnapshotSchedule): Task | undefined {
   return [...view.tasksOfService(schedule.service.id)].find(
     (task) => isServing(task) && coversNames({ names: copiedWith(view, task) }, schedule),
   )
@@ -95,8 +95,8 @@ export function keepOf(view: View, names: readonly string[]): number {
 }
 
 /** By binding, a schedule whose time has passed without a copy that can be restored. */
-export function overdueCopies(view: View, wallMs: number): ReadonlyMap<string, Schedule> {
-  const overdue = new Map<string, Schedule>()
+export function overdueCopies(view: View, wallMs: number): ReadonlyMap<string, SlotSnapshotSchedule> {
+  const overdue = new Map<string, SlotSnapshotSchedule>()
   const newest = newestGoodCopies(view)
   const running = [...view.transfers()].filter((each) => each.keep !== undefined && isActive(each))
   for (const schedule of schedulesOf(view))
@@ -116,7 +116,7 @@ export function overdueCopies(view: View, wallMs: number): ReadonlyMap<string, S
 const dueTimes = new WeakMap<VolumeBackup, Map<number, number>>()
 
 /** Infinity if the schedule has no further time. */
-export function dueAfter({ backup }: Schedule, lastMs: number): number {
+export function dueAfter({ backup }: SlotSnapshotSchedule, lastMs: number): number {
   const known = dueTimes.get(backup) ?? new Map<number, number>()
   if (known.size > 1_000) known.clear()
   const dueMs =

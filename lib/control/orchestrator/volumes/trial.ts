@@ -15,7 +15,7 @@ import { policyOf } from '../rollout/policy.js'
 import { isMeantToRun, isServing } from '../task-predicates.js'
 import { followersOf } from './targets.js'
 
-export type Trial =
+export type DataTrial =
   /** `idle`: no task is meant to run with the data. */
   | { readonly state: 'healthy' | 'idle' }
   | {
@@ -27,7 +27,7 @@ export type Trial =
     }
 
 /** @param sinceMs When the data came. */
-export function trialOf(view: View, names: readonly string[], sinceMs: number, nowMs: number, reports: Reports): Trial {
+export function trialOf(view: View, names: readonly string[], sinceMs: number, nowMs: number, reports: Reports): DataTrial {
   const ran = tasksWithData(view, names).filter(({ observedAtMs }) => observedAtMs >= sinceMs)
   const wanted = followersOf(view, names).flatMap(({ service, slot }) => {
     if (view.service(service)?.stopped) return []

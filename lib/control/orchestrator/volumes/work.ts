@@ -66,7 +66,7 @@ export function isCaughtUpAfter(view: View, { kind, names, leg }: Transfer, pass
   return (kind === 'restore' && leg !== 'save') || isUnused || changedBytes <= caughtUpBytes || passes >= earlyPassesMax
 }
 
-export interface Setback {
+export interface TransferFailure {
   readonly why: string
   /** Another attempt would meet the same. */
   readonly isFinal: boolean
@@ -74,7 +74,7 @@ export interface Setback {
 }
 
 /** Stopped tasks do not wait for a second attempt, unless their data is being overwritten. */
-export function opsAfterSetback(transfer: Transfer, { why, isFinal, errorsInARow }: Setback): readonly Op[] {
+export function opsAfterTransferFailure(transfer: Transfer, { why, isFinal, errorsInARow }: TransferFailure): readonly Op[] {
   const { id, pass, phase, leg } = transfer
   // Data that `save` cannot read would fail `write` too, after the tasks have stopped.
   if (isFinal && leg === 'save' && phase === 'copying' && saysDiskIsFull(why))

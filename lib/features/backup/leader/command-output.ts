@@ -13,7 +13,7 @@ const emptyGzip = /^1f8b0800.{12}03000{16}$/
 const startBytes = 21
 
 /** An error after which the backup reads the volume again. */
-export function again(reason: string): SkeinError {
+export function rereadError(reason: string): SkeinError {
   return new SkeinError('ERR_SKEIN_BUSY', reason, { limit: 'backup' })
 }
 
@@ -46,7 +46,7 @@ export async function* commandOutput(
     } catch (error) {
       if (over.signal.aborted && silenceMs < leftMs) throw failure(`printed nothing for ${silenceMs / 1000} s, so it was stopped`)
       if (over.signal.aborted) throw failure(`did not finish within its timeout of ${timeoutMs / 1000} s`)
-      throw again(`its backup command was interrupted: ${messageOf(error)}`)
+      throw rereadError(`its backup command was interrupted: ${messageOf(error)}`)
     } finally {
       cancel()
       leftMs -= clock.now() - sinceMs

@@ -27,14 +27,14 @@ import { rememberOps } from './known-ops.js'
 import { omissionsOf } from './left-out.js'
 import { describeBindings, modeWarnings, pausedTasks, savedBindings, skippedData } from './plan.js'
 import { archiveFiles, plannedFiles } from './project-files.js'
-import type { RunData } from './run-data.js'
+import type { BackupRunData } from './run-data.js'
 import { scheduleHandlers } from './schedule-handlers.js'
 import { backupStatus, unsavedData } from './status.js'
-import { callBeforeDeadline, guardedTarget, markerOf, scheduled, targetOf } from './stored-target.js'
+import { callBeforeDeadline, guardedTarget, markerOf, scheduledTarget, targetOf } from './stored-target.js'
 
 export function offSiteHandlers(
   deps: FeatureDeps & { readonly bulk: Bulk },
-  data: RunData,
+  data: BackupRunData,
 ): Handlers<keyof typeof offSiteMethods> {
   const [{ store, clock }, { submit, once }] = [deps, deps.writer]
   const atLevel = ({ signal }: Pick<CallContext, 'signal'>) =>
@@ -59,13 +59,13 @@ export function offSiteHandlers(
       }),
     ...scheduleHandlers(deps, atLevel),
     'backups.list': async (_, context) => {
-      const target = guardedTarget(deps, scheduled(deps).stored)
+      const target = guardedTarget(deps, scheduledTarget(deps).stored)
       return (await callBeforeDeadline(deps, target.url, context, (signal) => listRuns(target, signal))).map(presentStoredRun)
     },
     'backups.pin': ({ name, isPinned }, context) =>
       once(context, async () => {
         await levelReached(store, [{ what: 'a pinned backup', level: pinsLevel }], clock, { signal: context.signal })
-        const target = guardedTarget(deps, scheduled(deps).stored)
+        const target = guardedTarget(deps, scheduledTarget(deps).stored)
         await callBeforeDeadline(deps, target.url, context, (signal) => pinRun(target, name, { isPinned, signal }))
         // The pin lies on the target. This entry changes nothing, but puts the call into the audit trail.
         await submit([{ op: 'backups.record', history: {} }], context)
@@ -76,7 +76,7 @@ export function offSiteHandlers(
       if (!isOperator(principal) || !hasRole(principal, 'clusterAdmin')) return { ...status, ...(schedule && { schedule }) }
       const { ended, verified } = view.backupHistory()
       const failure = ended?.failure || verified?.failure
-      const presented = schedule && { url: scheduled(deps).stored.url, ...schedule, ...(failure && { failure }) }
+      const presented = schedule && { url: scheduledTarget(deps).stored.url, ...schedule, ...(failure && { failure }) }
       return { ...status, ...(presented && { schedule: presented }), unsaved: unsavedData(view) }
     },
     'backups.marker': async ({ url }, { signal }) => (isDirectory(url) ? await markerOf(targetOf(deps, { url }), signal) : ''),

@@ -4,7 +4,7 @@ import type { KnownBackup } from '../../../model/data/off-site.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { recordsRestorePoints } from '../../../protocol/store/resources/backup/restore-points.js'
 import type { View } from '../../../protocol/store/view.js'
-import { damagedName, type ListedRun } from '../off-site/layout.js'
+import { damagedName, type ListedBackup } from '../off-site/layout.js'
 
 export function rememberOps(view: View, backup: KnownBackup): readonly Op[] {
   return recordsRestorePoints(view) ? [{ op: 'backups.remember', backup }] : []
@@ -16,7 +16,7 @@ export function forgetOps(view: View, names: readonly string[]): readonly Op[] {
 }
 
 /** @param known As they were before the target was listed, because a client may finish a backup meanwhile. */
-export function lostBackups(known: readonly KnownBackup[], target: string, listed: readonly ListedRun[]): readonly string[] {
+export function lostBackups(known: readonly KnownBackup[], target: string, listed: readonly ListedBackup[]): readonly string[] {
   const usable = listed.filter(
     ({ state, objects }) => state === 'complete' || (state === 'incomplete' && !objects.has(damagedName)),
   )

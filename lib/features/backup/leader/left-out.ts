@@ -16,7 +16,7 @@ import { savedBindings } from './plan.js'
 
 type Reason = Pick<LeftOut, 'why' | 'cure'>
 
-export interface Omission extends LeftOut {
+export interface OmittedMount extends LeftOut {
   /** The tasks have written there, so a lost disk loses their data. */
   readonly isWritten: boolean
 }
@@ -41,7 +41,7 @@ const reasons: Partial<Record<PlaceKind, Reason>> = {
 export function omissionsOf(
   view: View,
   declared: (service: Service) => readonly string[] | 'unknown' = declaredPathsOf,
-): readonly Omission[] {
+): readonly OmittedMount[] {
   const saved = savedBindings(view).map(sourceOf)
   return [...view.services()].flatMap((service) => {
     const { id, specVersion, spec } = service

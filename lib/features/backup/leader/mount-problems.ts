@@ -1,7 +1,7 @@
 /** Finds the mounts that off-site backups miss, the volumes whose tasks they pause for long, and unsafe backup scripts. Pure. */
 
-import { type Found, joined, type ProblemContext } from '../../../control/manager/problem-context.js'
-import { closed, type ProblemOutcome, recovered } from '../../../control/manager/problem-outcome.js'
+import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../../control/manager/problem-context.js'
+import { closedBecause, type ProblemOutcome, recovered } from '../../../control/manager/problem-outcome.js'
 import { backupModesOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { knownBackups } from '../../../model/data/known-backups.js'
 import { longPauseMs, modesAdvice, pauseText } from '../../../model/data/restore-point.js'
@@ -20,9 +20,9 @@ import { errexitAdvice, pipefailAdvice, pipefailCheck } from './script-risks.js'
 
 /** Without a schedule, backups count as in use for this long after the last one. That covers a weekly cron job. */
 const inUseMs = 8 * 86_400_000
-const notInUse = closed('the cluster no longer takes off-site backups')
+const notInUse = closedBecause('the cluster no longer takes off-site backups')
 
-export function* findMissedMounts(context: ProblemContext): Generator<Found> {
+export function* findMissedMounts(context: ProblemContext): Generator<FoundProblem> {
   if (!takesBackups(context)) return
   const missed = new Map<Service, readonly LeftOut[]>()
   for (const each of [...omissionsOf(context.view).filter(({ isWritten }) => isWritten), ...unsavedFiles(context.view)]) {
@@ -36,8 +36,8 @@ export function* findMissedMounts(context: ProblemContext): Generator<Found> {
       kind: 'backup',
       severity: 'warning',
       title: `Backups miss ${listOf(mounts.map(({ mount }) => mount))} of ${qualifiedName(service, service.spec.name)}`,
-      detail: joined(...mounts.map(({ mount, why }) => `${mount}: ${why}`)),
-      remedy: joined(
+      detail: joinNonEmpty(...mounts.map(({ mount, why }) => `${mount}: ${why}`)),
+      remedy: joinNonEmpty(
         ...new Set(mounts.map(({ cure }) => cure)),
         'if the data needs no backup, set its path to skip in x-skein-backup.volumes',
       ),
@@ -47,11 +47,11 @@ export function* findMissedMounts(context: ProblemContext): Generator<Found> {
 }
 
 export function endOfMissedMounts(context: ProblemContext, service: string): ProblemOutcome {
-  if (context.view.service(service) === undefined) return closed('the service was removed')
+  if (context.view.service(service) === undefined) return closedBecause('the service was removed')
   return takesBackups(context) ? recovered : notInUse
 }
 
-export function* findBackupPauses(context: ProblemContext): Generator<Found> {
+export function* findBackupPauses(context: ProblemContext): Generator<FoundProblem> {
   if (!takesBackups(context)) return
   const { view } = context
   // Volumes that are saved together share one pause.
@@ -76,12 +76,12 @@ export function* findBackupPauses(context: ProblemContext): Generator<Found> {
 export function endOfBackupPause(context: ProblemContext, name: string): ProblemOutcome {
   if (!takesBackups(context)) return notInUse
   const backup = newestBackupOf(context.view, name)
-  if (backup === undefined) return closed('the backup is gone')
-  return (backup.pausedMs ?? 0) < longPauseMs ? recovered : closed('the volume has another backup mode, or was removed')
+  if (backup === undefined) return closedBecause('the backup is gone')
+  return (backup.pausedMs ?? 0) < longPauseMs ? recovered : closedBecause('the volume has another backup mode, or was removed')
 }
 
 /** Nobody reads the result of a scheduled backup, so its warning is listed too. */
-export function* findCarelessScripts({ view }: ProblemContext): Generator<Found> {
+export function* findCarelessScripts({ view }: ProblemContext): Generator<FoundProblem> {
   if (view.backupSchedule() === undefined) return
   const names = Array.from(view.volumes(), ({ name }) => name)
   const piped = (view.backupHistory().withoutPipefail ?? [])

@@ -1,11 +1,11 @@
 /** Finds what a run saves and pauses. Pure. */
 
 import {
+  type BackupModeChoice,
   backupModesOf,
   choicesOf,
   commandTasksOf,
   type DataMode,
-  type ModeChoice,
 } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
 import { isCopyPath } from '../../../model/data/files.js'
@@ -46,7 +46,7 @@ export function savedBindings(view: View): readonly string[] {
  * for its command, and would fail every backup. So its files are read instead, unless the command may dump data
  * that lies elsewhere.
  */
-function unpausedBy(view: View, { mode, by }: DataMode): ModeChoice | undefined {
+function unpausedBy(view: View, { mode, by }: DataMode): BackupModeChoice | undefined {
   if (by === undefined || mode !== 'command') return mode === 'live' ? by : undefined
   const mayBeDump = by.setting.file !== undefined || by.service.spec.backupModes?.some((each) => each.mode === 'skip')
   const isAtRest =
@@ -88,7 +88,7 @@ export function modeWarnings(view: View, names: readonly string[]): readonly str
 }
 
 /** The backup commands in effect for these bindings that hide a failure. */
-export function carelessScripts(view: View, names: readonly string[]): readonly ModeChoice[] {
+export function carelessScripts(view: View, names: readonly string[]): readonly BackupModeChoice[] {
   const choices = names.map(backupModesOf(view)).flatMap(({ mode, by }) => (mode === 'command' && by) || [])
   return choices.filter(({ setting }) => ignoresFailures(setting.command ?? []))
 }

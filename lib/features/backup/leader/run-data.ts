@@ -24,7 +24,7 @@ import { senderOf, transferError } from '../../volumes/transfers/begin.js'
 import { exportFrames } from '../../volumes/transfers/export.js'
 import { isTooCostly } from '../../volumes/transfers/snapshot-costs.js'
 import { throwIfAborted } from '../off-site/target.js'
-import { again } from './command-output.js'
+import { rereadError } from './command-output.js'
 import { describeBindings, isSaved, readingOf, writersOf } from './plan.js'
 import { UnpausedData } from './unpaused-data.js'
 import { WaitingBackups } from './waiting-backups.js'
@@ -33,7 +33,7 @@ const pollMs = 100
 /** A move or a restore that makes no progress for this long fails the volume. A move may wait for weeks behind a canary. */
 const stuckMs = 600_000
 
-export class RunData {
+export class BackupRunData {
   readonly waiting: WaitingBackups
   readonly #deps: FeatureDeps & { readonly bulk: Bulk }
   /** The ids of the copies that have a reader. */
@@ -94,12 +94,13 @@ export class RunData {
             else if (change.type === 'warning') omissions.push(change.text)
           }
         } catch (error) {
-          throw isIdle || !(error instanceof SkeinError) ? again(withoutScopes(messageOf(error))) : error
+          throw isIdle || !(error instanceof SkeinError) ? rereadError(withoutScopes(messageOf(error))) : error
         }
         yield { type: 'archived', binding, omissions, ...(copy?.dataCopy.pausedMs && { pausedMs: copy.dataCopy.pausedMs }) }
       }
-      if (!isSaved(store.view(), name)) throw again('the data was deleted while it was read')
-      if (isIdle && this.#changersOf(names).some((id) => !before.has(id))) throw again('the data has changed while it was read')
+      if (!isSaved(store.view(), name)) throw rereadError('the data was deleted while it was read')
+      if (isIdle && this.#changersOf(names).some((id) => !before.has(id)))
+        throw rereadError('the data has changed while it was read')
       yield { type: 'end' }
     } catch (error) {
       throw signal.aborted ? notLeader() : error
@@ -117,7 +118,8 @@ export class RunData {
       const view = store.view()
       if (!isSaved(view, name)) throw new SkeinError('ERR_SKEIN_NOT_FOUND', 'the data is gone', { kind: 'binding', ref: name })
       const node = view.node(volumeOwnerOf(view, name)?.node ?? '')
-      if (node !== undefined && node.state !== 'ready' && node.state !== 'down') throw again(`${node.name} is ${node.state}`)
+      if (node !== undefined && node.state !== 'ready' && node.state !== 'down')
+        throw rereadError(`${node.name} is ${node.state}`)
       const names = groupOf(view, [name], node?.id ?? '').filter((each) => isSaved(view, each))
       const other = node?.state === 'ready' ? activeTransferOf(view, names) : undefined
       if (other === undefined) return names
@@ -145,12 +147,12 @@ export class RunData {
       ids.push(id)
       this.#held.add(id)
       await store.submit([{ op: 'transfer.begin', ...plan }], { by: 'leader', signal }).catch((error: unknown) => {
-        throw again(messageOf(error))
+        throw rereadError(messageOf(error))
       })
       while (!signal.aborted && isActive(store.view().transfer(id) ?? { phase: 'cancelled' })) await pause(clock, pollMs, signal)
       const [transfer, dataCopy] = [store.view().transfer(id), store.view().dataCopy(id)]
       if (dataCopy !== undefined && !dataCopy.isDropped) return { dataCopy, omissions: transfer?.omissions }
-      if (transfer?.phase !== 'failed') throw again('its snapshot was cancelled')
+      if (transfer?.phase !== 'failed') throw rereadError('its snapshot was cancelled')
       reason = isTooCostly(transfer) ? `${transfer.reason}; ${modesAdvice}` : transfer.reason
       if (transferReasonOf(transfer)?.code !== 'disk-full') break
     }

@@ -9,11 +9,11 @@ import { type BackupHistory, nextRunMs, type ScheduleRecord } from '../../../mod
 import type { Op } from '../../../protocol/store/command.js'
 import { projectChecksums } from '../../../protocol/store/resources/stack/queries.js'
 import { contentsOf } from '../off-site/contents.js'
-import { type ListedRun, pinnedName } from '../off-site/layout.js'
+import { type ListedBackup, pinnedName } from '../off-site/layout.js'
 import { completeRun } from '../off-site/manifest.js'
 import { listRuns, objectsIn, verifyRun } from '../off-site/read-run.js'
 import { expiredRuns, removeRun } from '../off-site/retention.js'
-import { type Target, throwIfAborted } from '../off-site/target.js'
+import { type ObjectStore, throwIfAborted } from '../off-site/target.js'
 import { writeRun } from '../off-site/write-run.js'
 import { forgetOps, lostBackups, rememberOps } from './known-ops.js'
 import { savedBindings } from './plan.js'
@@ -63,7 +63,7 @@ class ScheduleRound {
   readonly #schedule: ScheduleRecord
   readonly #signal: AbortSignal
   readonly #stored: StoredTarget
-  readonly #target: Target
+  readonly #target: ObjectStore
 
   constructor(deps: FeatureDeps, schedule: ScheduleRecord, signal: AbortSignal) {
     this.#deps = deps
@@ -123,7 +123,7 @@ class ScheduleRound {
     const listed = await listRuns(this.#target, this.#signal).catch(() => undefined) // the next run reports a fault
     if (listed === undefined) return
     const runs = listed.map(
-      (run): ListedRun => (run.name === this.#history.verified?.damaged ? { ...run, state: 'damaged' } : run),
+      (run): ListedBackup => (run.name === this.#history.verified?.damaged ? { ...run, state: 'damaged' } : run),
     )
     await this.#submit(forgetOps(store.view(), lostBackups(known, this.#schedule.target, runs)))
     await this.#updateLastGoodRun(runs.filter((run) => run.cluster === cluster))
@@ -170,7 +170,7 @@ class ScheduleRound {
   }
 
   /** Lets the last good run follow what the target has. */
-  async #updateLastGoodRun(own: readonly ListedRun[]): Promise<void> {
+  async #updateLastGoodRun(own: readonly ListedBackup[]): Promise<void> {
     const [{ good, verified }, { target }] = [this.#history, this.#schedule]
     const newest = own.find(({ state }) => state === 'complete')
     const [run, atMs] = [newest?.name ?? '', newest?.startedAt.getTime() ?? 0]

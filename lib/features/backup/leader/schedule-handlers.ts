@@ -2,7 +2,7 @@
 
 import { Semaphore } from '../../../base/async/semaphore.js'
 import { SkeinError } from '../../../base/errors.js'
-import { withoutUndefined } from '../../../base/filled.js'
+import { withoutUndefined } from '../../../base/required-defined.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { cronFault, defaultTimezone, timezoneFault } from '../../../model/apps/cron.js'
@@ -11,7 +11,15 @@ import { invalidOption } from '../../../model/options.js'
 import { type BackupScheduleSpec, type BackupTarget, scheduleOvertaken } from '../../../protocol/contract/data/off-site.js'
 import { isRehearsal } from '../../../protocol/store/resources/cluster/rebuild.js'
 import { idOfTarget, isDirectory, resolveTarget } from '../off-site/open-target.js'
-import { callBeforeDeadline, guardedTarget, markTarget, scheduled, sealTarget, targetOf, unsealTarget } from './stored-target.js'
+import {
+  callBeforeDeadline,
+  guardedTarget,
+  markTarget,
+  scheduledTarget,
+  sealTarget,
+  targetOf,
+  unsealTarget,
+} from './stored-target.js'
 
 type Rule = 'cron' | 'timezone' | 'keep' | 'prune'
 
@@ -45,7 +53,7 @@ export function scheduleHandlers(
       }),
     'backups.resume': (_, context) =>
       once(context, async () => {
-        const { schedule, stored } = scheduled(deps)
+        const { schedule, stored } = scheduledTarget(deps)
         if (!schedule.isPaused) return
         const message =
           'backups cannot be scheduled during a test restore, because its data is old; stop the old cluster, and run `skein rehearsal end` first'
@@ -53,7 +61,7 @@ export function scheduleHandlers(
           throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rehearsal', reason: 'not-applicable' })
         await mark(stored, context)
         await changes.pass(async () => {
-          const { id: _, isPaused, ...settings } = scheduled(deps).schedule
+          const { id: _, isPaused, ...settings } = scheduledTarget(deps).schedule
           const [sinceMs, updatedAtMs] = [clock.wallMs(), clock.wallMs()]
           if (isPaused) await submit([{ op: 'backups.schedule', schedule: { ...settings, sinceMs, updatedAtMs } }], context)
         })

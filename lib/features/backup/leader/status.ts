@@ -1,7 +1,7 @@
 /** What the tables say of off-site backups: their status and their problems. Pure. */
 
-import { type Found, joined, type ProblemContext } from '../../../control/manager/problem-context.js'
-import { closed, type ProblemOutcome, recovered, unknown } from '../../../control/manager/problem-outcome.js'
+import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../../control/manager/problem-context.js'
+import { closedBecause, type ProblemOutcome, recovered, unknownBecause } from '../../../control/manager/problem-outcome.js'
 import { isOverdue, nextRunMs } from '../../../model/data/off-site.js'
 import { ageText } from '../../../model/data/transfer.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
@@ -59,13 +59,13 @@ export function unsavedData(view: View): readonly string[] {
   ]
 }
 
-function* findProblems({ view, wallMs }: ProblemContext): Generator<Found> {
+function* findProblems({ view, wallMs }: ProblemContext): Generator<FoundProblem> {
   const [schedule, history] = [view.backupSchedule(), view.backupHistory()]
   if (schedule === undefined) return
   const { good, running, ended, verified, pruned } = history
   const age = good?.run ? `the last successful backup is ${ageText(wallMs - good.atMs)} old` : 'there is no successful backup'
-  const problem = (subject: string, title: string, reason: string, remedy: string): Found => {
-    return { id: `backup/${subject}`, kind: 'backup', severity: 'warning', title, detail: joined(reason, age), remedy }
+  const problem = (subject: string, title: string, reason: string, remedy: string): FoundProblem => {
+    return { id: `backup/${subject}`, kind: 'backup', severity: 'warning', title, detail: joinNonEmpty(reason, age), remedy }
   }
   if (schedule.isPaused) {
     const remedy = 'run skein backups resume, unless this cluster is a test restore'
@@ -92,7 +92,7 @@ function* findProblems({ view, wallMs }: ProblemContext): Generator<Found> {
 
 /** A new schedule hides an overdue run, but only a complete run is evidence. */
 function endOfProblem({ view, nowMs, wallMs }: ProblemContext, subject: string, sinceMs: number): ProblemOutcome {
-  if (view.backupSchedule() === undefined) return closed('the schedule was removed')
+  if (view.backupSchedule() === undefined) return closedBecause('the schedule was removed')
   const { atMs = 0 } = view.backupHistory().succeeded ?? {}
-  return subject !== 'run' || wallMs - atMs <= nowMs - sinceMs ? recovered : unknown('no backup has succeeded since')
+  return subject !== 'run' || wallMs - atMs <= nowMs - sinceMs ? recovered : unknownBecause('no backup has succeeded since')
 }

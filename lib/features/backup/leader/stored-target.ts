@@ -14,7 +14,7 @@ import type { PassphraseKey } from '../../../protocol/security/index.js'
 import { noSchedule } from '../../../protocol/store/resources/backup/ops.js'
 import { markerKey, runsFolder } from '../off-site/layout.js'
 import { isDirectory, openTarget } from '../off-site/open-target.js'
-import { requireListed, type Target, targetFault } from '../off-site/target.js'
+import { type ObjectStore, requireListed, targetFault } from '../off-site/target.js'
 
 export interface StoredTarget extends BackupTarget, PassphraseKey {
   readonly marker: string
@@ -29,19 +29,19 @@ export function unsealTarget({ openSecret }: FeatureDeps, schedule: ScheduleReco
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-export function scheduled(deps: FeatureDeps): { readonly schedule: ScheduleRecord; readonly stored: StoredTarget } {
+export function scheduledTarget(deps: FeatureDeps): { readonly schedule: ScheduleRecord; readonly stored: StoredTarget } {
   const schedule = deps.store.view().backupSchedule()
   if (schedule === undefined) throw noSchedule()
   return { schedule, stored: unsealTarget(deps, schedule) }
 }
 
 /** A manager's own environment adds nothing, so that every leader reaches the same target. */
-export function targetOf({ clock }: FeatureDeps, input: BackupTarget): Target {
+export function targetOf({ clock }: FeatureDeps, input: BackupTarget): ObjectStore {
   return openTarget(input, clock, {})
 }
 
 /** A directory's marker is checked before each write and each listing, so nothing lands on the disk below a missing mount. */
-export function guardedTarget(deps: FeatureDeps, stored: StoredTarget): Target {
+export function guardedTarget(deps: FeatureDeps, stored: StoredTarget): ObjectStore {
   const target = targetOf(deps, stored)
   if (!isDirectory(stored.url)) return target
   const check = async (signal: AbortSignal | undefined): Promise<void> => {
@@ -78,7 +78,7 @@ export async function callBeforeDeadline<T>(
   }
 }
 
-export async function markerOf(target: Target, signal: AbortSignal | undefined): Promise<string> {
+export async function markerOf(target: ObjectStore, signal: AbortSignal | undefined): Promise<string> {
   return Buffer.from((await target.get(markerKey, signal))?.subarray(0, 100) ?? []).toString()
 }
 
@@ -89,7 +89,7 @@ export async function markerOf(target: Target, signal: AbortSignal | undefined):
  */
 export async function markTarget(
   deps: FeatureDeps,
-  target: Target,
+  target: ObjectStore,
   { isInUse, signal }: { readonly isInUse: boolean; readonly signal: AbortSignal },
 ): Promise<string> {
   const marker = (await markerOf(target, signal)) || `${randomUUID()}\n`
@@ -112,7 +112,7 @@ export async function markTarget(
   return marker
 }
 
-async function proveListing(bucket: Target, signal: AbortSignal): Promise<void> {
+async function proveListing(bucket: ObjectStore, signal: AbortSignal): Promise<void> {
   const listed = await bucket.list(markerKey, signal).catch(() => [])
   if (listed.some(({ key }) => key === markerKey)) return
   // Some servers list only whole folders, and a policy may allow only the folder of the backups.

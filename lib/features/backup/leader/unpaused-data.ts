@@ -6,7 +6,7 @@ import { anySignal } from '../../../base/async/any-signal.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
-import { commandTasksOf, type ModeChoice } from '../../../control/orchestrator/volumes/backup-modes.js'
+import { type BackupModeChoice, commandTasksOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
 import { defaultCommandTimeoutMs, tenantSilenceMs } from '../../../model/data/backup-mode.js'
@@ -25,9 +25,9 @@ import { rootName } from '../../../runtime/files/sent-archive.js'
 import { faultOfData, inspectTimeoutMs, senderOf, transferError } from '../../volumes/transfers/begin.js'
 import { exportFrames } from '../../volumes/transfers/export.js'
 import { PermanentError, runBefore } from '../../volumes/transfers/passes.js'
-import { type ArchiveListener, type Directory, directoriesTo, storedArchive, storedFile } from '../command-archive.js'
+import { type ArchiveListener, directoriesTo, storedArchive, storedFile, type VolumeDirectory } from '../command-archive.js'
 import { throwIfAborted } from '../off-site/target.js'
-import { again, atMost, commandOutput } from './command-output.js'
+import { atMost, commandOutput, rereadError } from './command-output.js'
 import { pipefailAdvice, pipefailCheck } from './script-risks.js'
 
 /** An older node archives a vanishing file as zeros, recognises no database, and cannot kill a command. */
@@ -53,7 +53,7 @@ export class UnpausedData {
   }
 
   /** One archive, closed by its `archived`. @throws {SkeinError} ERR_SKEIN_BUSY if another attempt may succeed */
-  async *read(binding: string, choice: ModeChoice, signal: AbortSignal): AsyncGenerator<GroupItem> {
+  async *read(binding: string, choice: BackupModeChoice, signal: AbortSignal): AsyncGenerator<GroupItem> {
     const [node, { mode }] = [senderOf(this.#deps.store.view(), binding), choice.setting]
     const warnings: ArchiveWarnings = { omissions: [] }
     const { omissions } = warnings
@@ -78,11 +78,16 @@ export class UnpausedData {
         omissions.push(change.text)
       }
     } catch (error) {
-      throw (error instanceof PermanentError ? transferError : again)(withoutScopes(messageOf(error)))
+      throw (error instanceof PermanentError ? transferError : rereadError)(withoutScopes(messageOf(error)))
     }
   }
 
-  async *#serially(choice: ModeChoice, node: Node, warnings: ArchiveWarnings, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  async *#serially(
+    choice: BackupModeChoice,
+    node: Node,
+    warnings: ArchiveWarnings,
+    signal: AbortSignal,
+  ): AsyncGenerator<Uint8Array> {
     const [{ clock }, { binding, setting }] = [this.#deps, choice]
     const untilMs = clock.now() + (setting.timeoutMs ?? defaultCommandTimeoutMs)
     while (this.#running.has(binding)) {
@@ -98,7 +103,12 @@ export class UnpausedData {
     }
   }
 
-  async *#command(choice: ModeChoice, node: Node, warnings: ArchiveWarnings, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  async *#command(
+    choice: BackupModeChoice,
+    node: Node,
+    warnings: ArchiveWarnings,
+    signal: AbortSignal,
+  ): AsyncGenerator<Uint8Array> {
     const [{ store, clock, callTask }, { binding, service, setting }] = [this.#deps, choice]
     const { command = [], file, timeoutMs = defaultCommandTimeoutMs } = setting
     const running = (): readonly string[] =>
@@ -107,7 +117,7 @@ export class UnpausedData {
         .map(taskId)
     const [task] = running()
     if (task === undefined || callTask === undefined)
-      throw again(`${service.spec.name} has no running task for its backup command`)
+      throw rereadError(`${service.spec.name} has no running task for its backup command`)
     const { directories, diskBytes } = await this.#inspect(choice, node, signal)
     // A dump can be larger than the data, and a base backup includes its log.
     const quotaBytes = 2 * (quotaOf(store.view(), service.namespace, 'volumeBytes') ?? Number.POSITIVE_INFINITY)
@@ -128,11 +138,11 @@ export class UnpausedData {
       },
     }
     try {
-      if (file !== undefined) yield* storedFile(output, file, directories[0] as Directory, clock.wallMs())
+      if (file !== undefined) yield* storedFile(output, file, directories[0] as VolumeDirectory, clock.wallMs())
       // The holes of a sparse file are stored as zeros, so the result needs the limit too.
       else yield* limited(storedArchive(output, directories, clock.wallMs(), listener))
     } catch (error) {
-      if (!running().includes(task)) throw again('the task was stopped during its backup command')
+      if (!running().includes(task)) throw rereadError('the task was stopped during its backup command')
       if (!(error instanceof PermanentMirrorError) && !isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
       throw transferError(
         `the output of its backup command cannot be restored: ${error.message}; print an uncompressed tar archive, or set file`,
@@ -151,7 +161,7 @@ export class UnpausedData {
 
   /** Nobody reads the warnings of a scheduled backup, so the finding is also recorded for the list of problems. */
   async #checkPipefail(
-    choice: ModeChoice,
+    choice: BackupModeChoice,
     node: Node,
     task: string,
     warnings: ArchiveWarnings,
@@ -174,7 +184,7 @@ export class UnpausedData {
 
   /** Looks in the task, because an image's VOLUME may cover a part of the volume. */
   async #find(node: Node, task: string, path: string, signal: AbortSignal): Promise<'present' | 'missing' | 'hidden'> {
-    const failure = (reason: string) => again(`the task could not be checked for ${path}: ${reason}`)
+    const failure = (reason: string) => rereadError(`the task could not be checked for ${path}: ${reason}`)
     const code = await this.#exitCodeOf(['/bin/sh', '-c', findPath, 'sh', path], node, task, signal).catch((error: unknown) => {
       throw failure(withoutScopes(messageOf(error)))
     })
@@ -194,7 +204,7 @@ export class UnpausedData {
     })
   }
 
-  async #inspect({ binding, setting }: ModeChoice, node: Node, signal: AbortSignal) {
+  async #inspect({ binding, setting }: BackupModeChoice, node: Node, signal: AbortSignal) {
     const paths = directoriesTo(setting.path)
     const places = paths.map((path) => ({
       source: sourceOf(binding),
@@ -203,9 +213,9 @@ export class UnpausedData {
     const [fault, inspections] = await Promise.all([
       faultOfData(this.#deps, [binding], node.id, false),
       this.#deps.engines.call(node.id, 'lookAtData', { places }, inspectTimeoutMs, signal),
-    ]).catch((error: unknown) => Promise.reject(again(withoutScopes(messageOf(error)))))
+    ]).catch((error: unknown) => Promise.reject(rereadError(withoutScopes(messageOf(error)))))
     if (fault !== undefined) throw transferError(fault)
-    const directories = paths.map((path, at): Directory => {
+    const directories = paths.map((path, at): VolumeDirectory => {
       const top = inspections[at]?.top
       if (top !== undefined && top.holds !== 'one-file') return { ...top, path }
       throw transferError(

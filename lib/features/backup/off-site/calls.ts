@@ -3,7 +3,7 @@
 import { anySignal } from '../../../base/async/any-signal.js'
 import { timerMaxMs } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
-import { withoutUndefined } from '../../../base/filled.js'
+import { withoutUndefined } from '../../../base/required-defined.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
 import { rejectNonBooleans, Workflow } from '../../../control/client/workflow.js'
 import { scheduleDefaults } from '../../../model/data/off-site.js'
@@ -35,7 +35,7 @@ export { openTarget }
 /** The caller of `schedule` may have no way to the target. */
 const inspectTimeoutMs = 5_000
 
-export async function run(deps: ClientDeps, input: SealedTarget, options?: BackupRunOptions): Promise<BackupRun> {
+export async function runOffSiteBackup(deps: ClientDeps, input: SealedTarget, options?: BackupRunOptions): Promise<BackupRun> {
   const { onRetry, pin, ...o } = options ?? {}
   rejectNonBooleans('backups.run', { pin })
   const flow = new Workflow<BackupEvent>(deps, 'backups.run', o as LongCall<unknown>)
@@ -91,7 +91,7 @@ async function forecast({ call, clock }: ClientDeps, location: BackupTarget, don
 }
 
 /** Resolves with warnings. */
-export async function schedule(deps: ClientDeps, spec: BackupScheduleSpec, o: Call): Promise<readonly string[]> {
+export async function scheduleBackups(deps: ClientDeps, spec: BackupScheduleSpec, o: Call): Promise<readonly string[]> {
   rejectUnknownOptions('backups.schedule', spec, ['url', 's3', 'passphrase', 'cron', 'timezone', 'keep', 'prune'])
   const { url, s3 } = resolveTarget(spec)
   rejectUnknownOptionsIn('keep', spec.keep, Object.keys(scheduleDefaults.keep))

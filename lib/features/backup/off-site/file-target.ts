@@ -3,15 +3,15 @@ import { randomBytes } from 'node:crypto'
 import { mkdir, open, readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { abortable } from '../../../base/async/abort.js'
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { codeOf, isSkeinError } from '../../../base/errors.js'
 import { syncDirectory } from '../../../base/storage/atomic-file.js'
 import { rename } from '../../../base/storage/busy-files.js'
 import { targetOutage } from './outages.js'
-import { objectBytesMax, type StoredObject, type Target, targetFault, targetFullMessage, throwIfAborted } from './target.js'
+import { type ObjectStore, objectBytesMax, type StoredObject, targetFault, targetFullMessage, throwIfAborted } from './target.js'
 
 /** By directory. A network mount that hangs must not take all four of Node's threads for files, which the Raft log needs too. */
-const queues = new Map<string, ReturnType<typeof limited>>()
+const queues = new Map<string, ReturnType<typeof limitConcurrency>>()
 /** What NFS, SMB and FUSE mounts report while their server is unreachable. */
 const outageCodes = new Set<unknown>([
   'EIO',
@@ -24,8 +24,8 @@ const outageCodes = new Set<unknown>([
   'EAGAIN',
 ])
 
-export function fileTarget(url: string, root: string): Target {
-  const limit = queues.get(root) ?? limited(2)
+export function fileTarget(url: string, root: string): ObjectStore {
+  const limit = queues.get(root) ?? limitConcurrency(2)
   queues.set(root, limit)
   const run = async <T>(signal: AbortSignal | undefined, action: () => Promise<T>): Promise<T> => {
     const work = limit(() => Promise.resolve(throwIfAborted(signal)).then(action))

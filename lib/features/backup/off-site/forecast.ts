@@ -1,7 +1,7 @@
 /** Predicts what the schedule's retention will do with a manual backup, by playing the next scheduled ones. Pure. */
 import { nextCronMs } from '../../../model/apps/cron.js'
 import type { BackupRun, BackupSchedule } from '../../../protocol/contract/data/off-site.js'
-import { type ListedRun, runName } from './layout.js'
+import { type ListedBackup, runName } from './layout.js'
 import { expiredRuns } from './retention.js'
 
 /** Enough for hourly backups under the default rules. */
@@ -9,11 +9,11 @@ const backupsAheadMax = 700
 
 /** @param listed Newest first. */
 export function retentionOf(
-  listed: readonly ListedRun[],
-  { name, cluster, startedAt }: Pick<ListedRun, 'name' | 'cluster' | 'startedAt'>,
+  listed: readonly ListedBackup[],
+  { name, cluster, startedAt }: Pick<ListedBackup, 'name' | 'cluster' | 'startedAt'>,
   { cron, keep, timezone }: Pick<BackupSchedule, 'cron' | 'keep' | 'timezone'>,
 ): NonNullable<BackupRun['retention']> {
-  const future: ListedRun[] = []
+  const future: ListedBackup[] = []
   let atMs = nextCronMs(cron, timezone, startedAt.getTime())
   for (; atMs !== undefined && future.length < backupsAheadMax; atMs = nextCronMs(cron, timezone, atMs))
     future.push(scheduledRun(cluster, atMs))
@@ -37,7 +37,7 @@ export function retentionOf(
   return { displaces, ...(expiresAt && { expiresAt }) }
 }
 
-function scheduledRun(cluster: string, atMs: number): ListedRun {
+function scheduledRun(cluster: string, atMs: number): ListedBackup {
   const name = runName(atMs, cluster, '000000')
   return { name, cluster, startedAt: new Date(atMs), sizeBytes: 0, state: 'complete', objects: new Map(), manifest: undefined }
 }

@@ -2,7 +2,7 @@
 import type { StoredRun } from '../../../protocol/contract/data/off-site.js'
 import type { StoredObject } from './target.js'
 
-export interface ListedRun extends StoredRun {
+export interface ListedBackup extends StoredRun {
   /** By their names within the run. */
   readonly objects: ReadonlyMap<string, StoredObject>
   /** The name of its manifest. */
@@ -38,7 +38,7 @@ export function manifestName(objects: number, lacking: number): string {
 }
 
 /** Newest first. Other keys are ignored. */
-export function runsIn(objects: readonly StoredObject[]): readonly ListedRun[] {
+export function runsIn(objects: readonly StoredObject[]): readonly ListedBackup[] {
   const runs = new Map<string, { cluster: string; startedAt: Date; objects: Map<string, StoredObject> }>()
   for (const object of objects) {
     const [, run = '', year, month, hour, minute, second, cluster = '', name = ''] = keyForm.exec(object.key) ?? []
@@ -60,6 +60,6 @@ export function runsIn(objects: readonly StoredObject[]): readonly ListedRun[] {
     })
 }
 
-export function presentStoredRun({ objects: _, manifest: __, ...run }: ListedRun): StoredRun {
+export function presentStoredRun({ objects: _, manifest: __, ...run }: ListedBackup): StoredRun {
   return run
 }

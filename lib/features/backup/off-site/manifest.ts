@@ -5,7 +5,7 @@ import { array, boolean, natural, object, oneOf, optional, type Read, string } f
 import { type InNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { BackupRun } from '../../../protocol/contract/data/off-site.js'
 import { ofNewerRelease } from '../faults.js'
-import { checksum } from '../head.js'
+import { checksum } from '../header.js'
 import { objectName } from './layout.js'
 
 /** Format 2 compresses volumes. Every manager can read it from this feature level on. */
@@ -54,23 +54,23 @@ export const readManifest = object({
   warnings: array(string),
 })
 
-export type RunHead = Read<typeof readHead>
-export type Stream = Read<typeof stream>
-export type RunVolume = Read<typeof volume>
+export type BackupRunHeader = Read<typeof readHead>
+export type ManifestStream = Read<typeof stream>
+export type ManifestVolume = Read<typeof volume>
 export type SavedFiles = Read<typeof files>
-export type Manifest = Read<typeof readManifest>
+export type BackupManifest = Read<typeof readManifest>
 
-export function headLine(head: RunHead): string {
+export function headLine(head: BackupRunHeader): string {
   const json = JSON.stringify(head)
   const format = head.level >= compressionLevel ? newestFormat : 1
   return `skein run ${format} ${checksum(json)} ${json}\n`
 }
 
 /** Undefined if the line is damaged. @throws {SkeinError} ERR_SKEIN_PRECONDITION (of a newer release) */
-export function headIn(line: string, location: string): RunHead | undefined {
+export function headIn(line: string, location: string): BackupRunHeader | undefined {
   if (Number(/^skein run (\d{1,9}) /.exec(line)?.[1]) > newestFormat) throw ofNewerRelease(location, undefined)
   const [, crc, json = ''] = /^skein run [12] ([0-9a-f]{8}) (\{.*\})\n$/.exec(line) ?? []
-  let head: RunHead | undefined
+  let head: BackupRunHeader | undefined
   try {
     if (crc === checksum(json)) head = readHead(JSON.parse(json), 'head')
   } catch {
@@ -80,17 +80,17 @@ export function headIn(line: string, location: string): RunHead | undefined {
   return head
 }
 
-export function objectsOf({ first, count }: Stream): readonly string[] {
+export function objectsOf({ first, count }: ManifestStream): readonly string[] {
   return Array.from({ length: count }, (_, at) => objectName(first + at))
 }
 
 /** The size that each object must have on the target, by its name. All but the last are full. */
-export function objectSizesOf(stream: Stream): readonly (readonly [name: string, sizeBytes: number])[] {
+export function objectSizesOf(stream: ManifestStream): readonly (readonly [name: string, sizeBytes: number])[] {
   const storedBytes = stream.gzipBytes ?? stream.sizeBytes
   return objectsOf(stream).map((name, at) => [name, sealBytes + Math.min(objectBytes, storedBytes - at * objectBytes)])
 }
 
-export function streamsOf({ state, volumes, misplaced = [], files = [] }: Manifest): readonly Stream[] {
+export function streamsOf({ state, volumes, misplaced = [], files = [] }: BackupManifest): readonly ManifestStream[] {
   return [state, ...[...volumes, ...misplaced, ...files].flatMap(({ archive }) => archive ?? [])]
 }
 
@@ -106,7 +106,7 @@ export function presentProjectFiles(
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the run lacks a volume */
-export function completeRun(manifest: Manifest, sizeBytes: number): BackupRun {
+export function completeRun(manifest: BackupManifest, sizeBytes: number): BackupRun {
   const { run: name, cluster, startedAtMs, volumes, missing, leftOut, skipped } = manifest
   const warnings = [...new Set([...manifest.warnings, ...volumes.flatMap(({ omissions }) => omissions)])]
   if (missing.length === 0)

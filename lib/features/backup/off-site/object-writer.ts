@@ -2,8 +2,8 @@
 import { sealer } from '../../../protocol/security/index.js'
 import { Compressor } from './compression.js'
 import { keyOf, objectName } from './layout.js'
-import { objectBytes, type Stream } from './manifest.js'
-import type { Target } from './target.js'
+import { type ManifestStream, objectBytes } from './manifest.js'
+import type { ObjectStore } from './target.js'
 
 /** Each holds one object in memory, and each writer fills one more. */
 const uploadsMax = 2
@@ -14,7 +14,7 @@ const numbersPerWriter = 10_000_000
 export class ObjectWriter {
   /** Shared by the writers of one backup. */
   #shared: { readonly uploads: Set<Promise<void>>; writers: number; failure?: unknown } = { uploads: new Set(), writers: 1 }
-  readonly #to: { target: Target; run: string; head: string; key: Uint8Array; signal: AbortSignal }
+  readonly #to: { target: ObjectStore; run: string; head: string; key: Uint8Array; signal: AbortSignal }
   #next = 1
   #stream = { first: 1, sizeBytes: 0, storedBytes: 0 }
   #isCompressing = false
@@ -22,7 +22,7 @@ export class ObjectWriter {
   #object: { sealer: ReturnType<typeof sealer>; sizeBytes: number } | undefined
 
   /** @param to.head The head's line, which every seal covers. */
-  constructor(to: { target: Target; run: string; head: string; key: Uint8Array; signal: AbortSignal }) {
+  constructor(to: { target: ObjectStore; run: string; head: string; key: Uint8Array; signal: AbortSignal }) {
     this.#to = to
   }
 
@@ -72,7 +72,7 @@ export class ObjectWriter {
   }
 
   /** Ends the stream, and begins the next. */
-  async end(): Promise<Stream> {
+  async end(): Promise<ManifestStream> {
     await this.#compressor?.end()
     await this.#upload()
     const { first, sizeBytes, storedBytes } = this.#stream

@@ -8,7 +8,7 @@ import { invalidOption, rejectUnknownOptionsIn } from '../../../model/options.js
 import type { BackupTarget } from '../../../protocol/contract/data/off-site.js'
 import { fileTarget } from './file-target.js'
 import { s3Target } from './s3-target.js'
-import type { Target } from './target.js'
+import type { ObjectStore } from './target.js'
 
 type Env = Readonly<Record<string, string | undefined>>
 
@@ -16,7 +16,7 @@ type Env = Readonly<Record<string, string | undefined>>
 const prefixBytesMax = 900
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function openTarget(input: BackupTarget, clock: Clock, env: Env = process.env): Target {
+export function openTarget(input: BackupTarget, clock: Clock, env: Env = process.env): ObjectStore {
   const { url, s3 } = resolveTarget(input, env)
   if (isDirectory(url)) {
     if (isPath(url)) return fileTarget(url, resolve(fileURLToPath(url)))

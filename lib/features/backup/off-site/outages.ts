@@ -3,8 +3,8 @@ import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { retry } from '../../../base/retry.js'
-import { notify } from '../../../base/user-code.js'
-import { type Target, targetFault, throwIfAborted } from './target.js'
+import { notifyListener } from '../../../base/user-code.js'
+import { type ObjectStore, targetFault, throwIfAborted } from './target.js'
 
 /** For each request. It is well below the hour after which an unfinished backup counts as abandoned. */
 const outageMaxMs = 15 * 60_000
@@ -20,14 +20,14 @@ export function targetOutage(location: string, reason: string, cause?: unknown):
 }
 
 /** Writes and listings are retried during an outage. Deletions are not, since a backup can do without them. */
-export function outlastingOutages(target: Target, clock: Clock, onRetry?: (error: SkeinError) => void): Target {
+export function outlastingOutages(target: ObjectStore, clock: Clock, onRetry?: (error: SkeinError) => void): ObjectStore {
   // Parallel uploads meet the same outage, which is reported once.
   let isReported = false
   async function retried<T>(request: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     const endMs = clock.now() + outageMaxMs
     const result = await retry(request, async (error) => {
       if (!(error instanceof SkeinError && outages.has(error)) || clock.now() >= endMs) throw error
-      if (!isReported) notify('onRetry', onRetry, error)
+      if (!isReported) notifyListener('onRetry', onRetry, error)
       isReported = true
       await pause(clock, retryAfterMs, signal)
       throwIfAborted(signal)

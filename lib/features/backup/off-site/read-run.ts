@@ -6,37 +6,37 @@ import type { BackupRun, RunSource, StoredRun } from '../../../protocol/contract
 import { keyFromPassphrase, type PassphraseKey, unseal } from '../../../protocol/security/index.js'
 import { otherPassphrase } from '../faults.js'
 import { decompressed } from './compression.js'
-import { damagedName, headName, keyOf, type ListedRun, presentStoredRun, runsFolder, runsIn } from './layout.js'
+import { damagedName, headName, keyOf, type ListedBackup, presentStoredRun, runsFolder, runsIn } from './layout.js'
 import {
+  type BackupManifest,
   completeRun,
   headIn,
   labelOf,
-  type Manifest,
+  type ManifestStream,
+  type ManifestVolume,
   objectBytes,
   objectSizesOf,
   objectsOf,
-  type RunVolume,
   readManifest,
   type SavedFiles,
-  type Stream,
   sealBytes,
   streamsOf,
 } from './manifest.js'
-import type { StoredObject, Target } from './target.js'
+import type { ObjectStore, StoredObject } from './target.js'
 
-export interface OpenRun {
+export interface OpenedBackup {
   readonly name: string
-  readonly manifest: Manifest
+  readonly manifest: BackupManifest
   /** Also opens the state. */
   readonly key: PassphraseKey
   /** The newer runs that lack a volume or a manifest, of its cluster or of one that may succeed it. Empty for a named run. */
   readonly passedOver: readonly StoredRun[]
   /** The manifests of the incomplete ones among them, if the caller has read them. */
-  readonly newer?: readonly Manifest[]
+  readonly newer?: readonly BackupManifest[]
   /** An ordinary backup file with images. Like `volume`, it yields only authenticated bytes, and throws ERR_SKEIN_CORRUPT. */
   state(signal?: AbortSignal): AsyncIterable<Uint8Array>
   /** A tar archive. */
-  volume(volume: RunVolume, signal?: AbortSignal): AsyncIterable<Uint8Array>
+  volume(volume: ManifestVolume, signal?: AbortSignal): AsyncIterable<Uint8Array>
   /** A tar archive. */
   files(files: SavedFiles, signal?: AbortSignal): AsyncIterable<Uint8Array>
 }
@@ -49,11 +49,15 @@ const pieceBytes = 1024 * 1024
 /** The downloads that run while an object is consumed. */
 const aheadMax = 2
 
-export async function listRuns(target: Target, signal?: AbortSignal): Promise<readonly ListedRun[]> {
+export async function listRuns(target: ObjectStore, signal?: AbortSignal): Promise<readonly ListedBackup[]> {
   return runsIn(await target.list(runsFolder, signal))
 }
 
-export async function objectsIn(target: Target, run: string, signal: AbortSignal): Promise<ReadonlyMap<string, StoredObject>> {
+export async function objectsIn(
+  target: ObjectStore,
+  run: string,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, StoredObject>> {
   return runsIn(await target.list(keyOf(run, ''), signal))[0]?.objects ?? new Map()
 }
 
@@ -61,7 +65,7 @@ export async function objectsIn(target: Target, run: string, signal: AbortSignal
  * Opens the named run, or else the newest that holds all volumes. It never falls back to an older run by itself.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_LOCKED, ERR_SKEIN_CORRUPT, ERR_SKEIN_PRECONDITION
  */
-export async function openRun(target: Target, o: Opener): Promise<OpenRun> {
+export async function openRun(target: ObjectStore, o: Opener): Promise<OpenedBackup> {
   const runs = await listRuns(target, o.signal)
   const { run, keyed } = await choose(target, runs, o)
   const opened = await open(target, runs, run, keyed, o)
@@ -71,7 +75,7 @@ export async function openRun(target: Target, o: Opener): Promise<OpenRun> {
 }
 
 /** Reads every byte of a run. It marks a damaged run on the target, so that the schedule does not count on that run. */
-export async function verifyRun(target: Target, o: Opener): Promise<BackupRun> {
+export async function verifyRun(target: ObjectStore, o: Opener): Promise<BackupRun> {
   const runs = await listRuns(target, o.signal)
   const { run, keyed } = await choose(target, runs, o)
   const mark = keyOf(run.name, damagedName)
@@ -95,7 +99,7 @@ export async function verifyRun(target: Target, o: Opener): Promise<BackupRun> {
  * The key of the cluster's newest run. Undefined if there is no such run, and `other` if the passphrase does not open it.
  * @throws {SkeinError} as `openRun`
  */
-export async function earlierKey(target: Target, cluster: string, o: Opener): Promise<PassphraseKey | 'other' | undefined> {
+export async function earlierKey(target: ObjectStore, cluster: string, o: Opener): Promise<PassphraseKey | 'other' | undefined> {
   const run = (await listRuns(target, o.signal)).find((each) => each.cluster === cluster && each.manifest !== undefined)
   return run && ((await unlock(await headOf(target, run, o), o))?.key ?? 'other')
 }
@@ -106,8 +110,12 @@ type Keyed = { readonly head: string; readonly key: PassphraseKey }
  * Several clusters may share a prefix, and the passphrase may tell them apart. A restored cluster succeeds its origin,
  * unless both have written runs side by side, as a shop and its clone for staging do.
  */
-async function choose(target: Target, runs: readonly ListedRun[], o: Opener): Promise<{ run: ListedRun; keyed?: Keyed }> {
-  const isWanted = ({ name, state, manifest }: ListedRun) =>
+async function choose(
+  target: ObjectStore,
+  runs: readonly ListedBackup[],
+  o: Opener,
+): Promise<{ run: ListedBackup; keyed?: Keyed }> {
+  const isWanted = ({ name, state, manifest }: ListedBackup) =>
     manifest !== undefined && (o.run === undefined ? state !== 'incomplete' : name === o.run)
   const newest = runs.filter(isWanted).filter((run, at, all) => all.findIndex(({ cluster }) => cluster === run.cluster) === at)
   const [first] = newest
@@ -121,8 +129,8 @@ async function choose(target: Target, runs: readonly ListedRun[], o: Opener): Pr
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'run', ref: o.run ?? 'newest' })
   }
   if (newest.length === 1) return { run: first }
-  const [newer, found] = [[] as { cluster: string; origin: string }[], [] as { run: ListedRun; keyed: Keyed }[]]
-  const beganAfter = (cluster: string, { name }: ListedRun) => runs.every((run) => run.cluster !== cluster || run.name > name)
+  const [newer, found] = [[] as { cluster: string; origin: string }[], [] as { run: ListedBackup; keyed: Keyed }[]]
+  const beganAfter = (cluster: string, { name }: ListedBackup) => runs.every((run) => run.cluster !== cluster || run.name > name)
   for (const run of newest) {
     const head = await headOf(target, run, o).catch((error: unknown) => {
       if (found.length === 0 || !isOneOf(error, ['ERR_SKEIN_CORRUPT', 'ERR_SKEIN_NOT_FOUND'])) throw error
@@ -138,7 +146,7 @@ async function choose(target: Target, runs: readonly ListedRun[], o: Opener): Pr
   throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'run', ref: 'newest', candidates })
 }
 
-async function headOf(target: Target, run: ListedRun, { signal }: Opener) {
+async function headOf(target: ObjectStore, run: ListedBackup, { signal }: Opener) {
   const bytes = await objectOf(target, run, headName, signal)
   const line = Buffer.from(bytes ?? []).toString()
   const head = headIn(line, `${target.url}/${keyOf(run.name, headName)}`)
@@ -147,7 +155,7 @@ async function headOf(target: Target, run: ListedRun, { signal }: Opener) {
 }
 
 /** Undefined if the run has lost the object. A removal deletes the manifest first, which tells it from damage. */
-async function objectOf(target: Target, run: ListedRun, name: string, signal: AbortSignal | undefined, into?: Buffer) {
+async function objectOf(target: ObjectStore, run: ListedBackup, name: string, signal: AbortSignal | undefined, into?: Buffer) {
   const bytes = await target.get(keyOf(run.name, name), signal, into)
   if (bytes !== undefined || (await target.get(keyOf(run.name, run.manifest ?? ''), signal)) !== undefined) return bytes
   const message = `${target.url}: the backup ${run.name} was removed while it was read; \`skein backups ls\` lists the others`
@@ -160,12 +168,12 @@ async function unlock({ run, salt, check, line }: Awaited<ReturnType<typeof head
 }
 
 async function open(
-  target: Target,
-  runs: readonly ListedRun[],
-  run: ListedRun,
+  target: ObjectStore,
+  runs: readonly ListedBackup[],
+  run: ListedBackup,
   input: Keyed | undefined,
   o: Opener,
-): Promise<OpenRun> {
+): Promise<OpenedBackup> {
   const keyed = input ?? (await unlock(await headOf(target, run, o), o))
   if (keyed === undefined) throw otherPassphrase(`${target.url}/${keyOf(run.name, '')}`)
   const read = async (name: string, part: string, signal: AbortSignal | undefined, into?: Buffer): Promise<Uint8Array> => {
@@ -175,7 +183,7 @@ async function open(
     return plain
   }
   const manifest = readManifest(JSON.parse(Buffer.from(await read(run.manifest ?? '', '', o.signal)).toString()), 'manifest')
-  const partOf = (stream: Stream): string => {
+  const partOf = (stream: ManifestStream): string => {
     const volume = [...manifest.volumes, ...(manifest.misplaced ?? [])].find(({ archive }) => archive === stream)
     const files = manifest.files?.find(({ archive }) => archive === stream)
     return `(a part of ${volume ? labelOf(volume) : (files?.path ?? "the cluster's state")}) `
@@ -188,13 +196,13 @@ async function open(
         throw damaged(target, run, name, partOf(stream) + (sizeBytes === undefined ? 'is missing' : changed))
     }
   }
-  const bytesOf = (stream: Stream, signal?: AbortSignal) => {
+  const bytesOf = (stream: ManifestStream, signal?: AbortSignal) => {
     const stored = readAhead(objectsOf(stream), (name, over, into) => read(name, partOf(stream), over, into), signal)
     return stream.gzipBytes === undefined ? stored : decompressed(stored)
   }
   const newer = o.run === undefined ? runs.slice(0, runs.indexOf(run)) : []
   // A rebuilt cluster may never have completed a run. Its data is still newer than the old cluster's.
-  const isUnrelated = ({ cluster }: ListedRun): boolean =>
+  const isUnrelated = ({ cluster }: ListedBackup): boolean =>
     cluster !== run.cluster && runs.some((each) => each.cluster === cluster && each.state === 'complete')
   return {
     name: run.name,
@@ -242,7 +250,7 @@ function unsealed({ key }: PassphraseKey, purpose: string, sealed: Uint8Array, i
 
 const changed = 'was changed, or replaced by another object'
 
-function damaged({ url }: Target, run: ListedRun, name: string, how: string): SkeinError {
+function damaged({ url }: ObjectStore, run: ListedBackup, name: string, how: string): SkeinError {
   const file = `${url}/${keyOf(run.name, name)}`
   const message = `${file} ${how}, so this backup is damaged; choose another of \`skein backups ls\` with --run`
   return new SkeinError('ERR_SKEIN_CORRUPT', message, { file })

@@ -2,11 +2,11 @@
 import { SkeinError } from '../../../base/errors.js'
 import { offsetMs } from '../../../model/apps/cron-gap.js'
 import type { Retention } from '../../../model/data/off-site.js'
-import { keyOf, type ListedRun, pinnedName } from './layout.js'
+import { keyOf, type ListedBackup, pinnedName } from './layout.js'
 import { listRuns, objectsIn } from './read-run.js'
-import type { Target } from './target.js'
+import type { ObjectStore } from './target.js'
 
-export interface Policy {
+export interface RetentionPolicy {
   readonly cluster: string
   readonly keep: Retention
   readonly timezone: string
@@ -26,11 +26,11 @@ const dayMs = 86_400_000
  * A pinned run neither goes nor takes another's place. Pure.
  * @param all Newest first.
  */
-export function expiredRuns(all: readonly ListedRun[], policy: Policy): readonly ListedRun[] {
+export function expiredRuns(all: readonly ListedBackup[], policy: RetentionPolicy): readonly ListedBackup[] {
   const { cluster, wallMs } = policy
   // A run from a clock that was far ahead must not pass for the newest.
   const own = all.filter((run) => run.cluster === cluster && run.startedAt.getTime() <= wallMs && !run.isPinned)
-  const having = (...states: readonly ListedRun['state'][]) => own.filter(({ state }) => states.includes(state))
+  const having = (...states: readonly ListedBackup['state'][]) => own.filter(({ state }) => states.includes(state))
   const [newest] = having('complete')
   const sinceComplete = having('incomplete').filter(({ name }) => name > (newest?.name ?? ''))
   // The target's clock may lag, so its newest object tells the time. A full target gets no new objects, so the lag is bounded.
@@ -50,7 +50,7 @@ export function expiredRuns(all: readonly ListedRun[], policy: Policy): readonly
 }
 
 /** The manifest goes first, so that a run that is half removed never looks complete. */
-export async function removeRun(target: Target, run: string, signal: AbortSignal): Promise<void> {
+export async function removeRun(target: ObjectStore, run: string, signal: AbortSignal): Promise<void> {
   const objects = [...(await objectsIn(target, run, signal))]
   const isManifest = ([name]: (typeof objects)[number]): number => Number(name.startsWith('manifest'))
   for (const [, { key }] of objects.sort((a, b) => isManifest(b) - isManifest(a))) await target.delete(key, signal)
@@ -58,7 +58,7 @@ export async function removeRun(target: Target, run: string, signal: AbortSignal
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_STORAGE */
 export async function pinRun(
-  target: Target,
+  target: ObjectStore,
   run: string,
   o: { readonly isPinned: boolean; readonly signal: AbortSignal },
 ): Promise<void> {
@@ -74,7 +74,7 @@ export async function pinRun(
   await rejectMissing()
 }
 
-function retainedRuns(runs: readonly ListedRun[], { keep, timezone }: Policy): readonly ListedRun[] {
+function retainedRuns(runs: readonly ListedBackup[], { keep, timezone }: RetentionPolicy): readonly ListedBackup[] {
   const days = runs.map(({ startedAt }) => Math.floor((startedAt.getTime() + offsetMs(timezone, startedAt.getTime())) / dayMs))
   // Day 0 was a Thursday.
   const weeks = days.map((day) => Math.floor((day + 3) / 7))
@@ -82,6 +82,6 @@ function retainedRuns(runs: readonly ListedRun[], { keep, timezone }: Policy): r
   return [...runs.slice(0, keep.last), ...newestOf(days).slice(0, keep.daily), ...newestOf(weeks).slice(0, keep.weekly)]
 }
 
-function writtenAtMs({ objects }: ListedRun): number {
+function writtenAtMs({ objects }: ListedBackup): number {
   return [...objects.values()].reduce((last, { modifiedAtMs }) => Math.max(last, modifiedAtMs), 0)
 }

@@ -12,7 +12,7 @@ import { providerMessage } from '../../../base/text/provider-message.js'
 import type { S3Access } from '../../../model/data/off-site.js'
 import { targetOutage } from './outages.js'
 import { describeS3Error, isPassing, pageIn, type S3Response, textIn } from './s3-responses.js'
-import { objectBytesMax, type StoredObject, type Target, targetFault, throwIfAborted } from './target.js'
+import { type ObjectStore, objectBytesMax, type StoredObject, targetFault, throwIfAborted } from './target.js'
 
 export interface Bucket extends S3Access {
   readonly url: string
@@ -38,7 +38,7 @@ const firstAttempts = 3
 /** The regional endpoints of Alibaba OSS and Tencent COS reject a bucket in the path. */
 const virtualHostsOnly = /^https?:\/\/(?:(?:s3\.)?oss-[-\w]+\.aliyuncs|cos\.[-\w]+\.myqcloud)\.com\/*$/
 
-export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLimits): Target {
+export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLimits): ObjectStore {
   const { url, bucket, prefix, endpoint, accessKeyId = '', secretAccessKey = '', sessionToken } = bucketLocation
   // Viewers and webhooks see the errors of a schedule, and must not learn where the backups are.
   const location = [url, bucket, prefix.slice(0, -1), encodeURI(prefix.slice(0, -1)), endpoint && new URL(endpoint).hostname]

@@ -9,7 +9,7 @@ export interface StoredObject {
 }
 
 /** Keys are relative to the URL. Each method throws ERR_SKEIN_STORAGE or ERR_SKEIN_ABORTED. */
-export interface Target {
+export interface ObjectStore {
   /** Without credentials. Errors name the target only by this text, so that it can be taken out for other readers. */
   readonly url: string
   /** An object appears whole or not at all. */
@@ -36,7 +36,7 @@ export function throwIfAborted(signal: AbortSignal | undefined): void {
 }
 
 /** Deletes an object that was just written if the listing lacks it, since no clean-up would find it. @throws {SkeinError} ERR_SKEIN_STORAGE */
-export async function requireListed(target: Target, key: string, signal: AbortSignal): Promise<void> {
+export async function requireListed(target: ObjectStore, key: string, signal: AbortSignal): Promise<void> {
   try {
     const listed = await target.list(key.slice(0, key.lastIndexOf('/') + 1), signal)
     if (listed.some((each) => each.key === key)) return

@@ -18,27 +18,27 @@ import { isLastPiece } from '../pieces.js'
 import { lanesAtOnce, lanesOf } from './lanes.js'
 import { headName, keyOf, manifestName, pinnedName, runName } from './layout.js'
 import {
+  type BackupManifest,
   compressionLevel,
   headLine,
   labelOf,
-  type Manifest,
+  type ManifestStream,
+  type ManifestVolume,
   objectSizesOf,
   presentProjectFiles,
-  type RunVolume,
   type SavedFiles,
-  type Stream,
   streamsOf,
 } from './manifest.js'
 import { ObjectWriter } from './object-writer.js'
 import { outlastingOutages } from './outages.js'
 import { objectsIn } from './read-run.js'
 import { heartbeatMs, removeRun } from './retention.js'
-import { requireListed, type Target, targetFault, throwIfAborted } from './target.js'
+import { type ObjectStore, requireListed, targetFault, throwIfAborted } from './target.js'
 
 export interface BackupRunDeps {
   readonly caller: ControlCaller
   readonly clock: Clock
-  readonly target: Target
+  readonly target: ObjectStore
   readonly key: PassphraseKey
   readonly signal: AbortSignal
   emit?(event: BackupEvent): void
@@ -55,7 +55,7 @@ const retriesMs = [500, 2_000, 5_000, 10_000, 20_000]
 const cleanUpMs = 30_000
 
 /** Resolves once the manifest is written, also if a volume is missing. After any other failure the run's objects are deleted. */
-export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest: Manifest; readonly sizeBytes: number }> {
+export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest: BackupManifest; readonly sizeBytes: number }> {
   const { clock, key } = deps
   const target = outlastingOutages(deps.target, clock, deps.onRetry)
   const plan = await planOf(deps)
@@ -71,7 +71,7 @@ export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest
   const head = headLine({ run, release: releaseVersion, level: plan.level, origin: plan.origin, salt, check })
   const over = new AbortController()
   const signal = anySignal([deps.signal, over.signal])
-  const putHead = (to: Target) => to.put(keyOf(run, headName), [toBytes(head)], signal)
+  const putHead = (to: ObjectStore) => to.put(keyOf(run, headName), [toBytes(head)], signal)
   await deps.begin?.(run)
   await putHead(target)
   const writer = new ObjectWriter({ target, run, head, key: key.key, signal })
@@ -149,7 +149,7 @@ function repeated<T>({ clock, signal }: BackupRunDeps, writer: ObjectWriter, rea
   })
 }
 
-async function saveState({ caller, key, signal }: BackupRunDeps, writer: ObjectWriter): Promise<Stream> {
+async function saveState({ caller, key, signal }: BackupRunDeps, writer: ObjectWriter): Promise<ManifestStream> {
   let last: Uint8Array | undefined
   for await (last of caller.stream('backup', { ...key, images: true }, signal)) await writer.write(last)
   if (last === undefined || !isLastPiece(last)) throw cutOff()
@@ -160,8 +160,8 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
   // The state was read between the two plans, so together they name its bindings.
   const second = await repeated(outer, writer, () => planOf(outer))
   const { skipped } = second
-  const [saved, missing] = [new Map<string, RunVolume>(), new Map<string, Manifest['missing'][number]>()]
-  const misplaced: RunVolume[] = []
+  const [saved, missing] = [new Map<string, ManifestVolume>(), new Map<string, BackupManifest['missing'][number]>()]
+  const misplaced: ManifestVolume[] = []
   const [withoutData, warnings] = [new Set([...first.withoutData, ...second.withoutData]), [...second.warnings]]
   const all = [...new Map([...first.bindings, ...second.bindings].map((each) => [each.binding, each])).values()]
   const failed = new AbortController()
@@ -217,7 +217,7 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
 interface Found {
   /** The group's bindings, which all share a failure. */
   members: readonly RunBinding[]
-  misplaced: Omit<RunVolume, 'group'>[]
+  misplaced: Omit<ManifestVolume, 'group'>[]
 }
 
 /** A path that cannot be read is left out, and does not make the run incomplete. */
@@ -253,8 +253,8 @@ async function saveGroup(
   writer: ObjectWriter,
   params: { readonly name: string; readonly mustCopy: boolean },
   found: Found,
-): Promise<readonly Omit<RunVolume, 'group'>[]> {
-  const archives = new Map<string, Pick<RunVolume, 'archive' | 'sizeBytes' | 'omissions' | 'pausedMs'>>()
+): Promise<readonly Omit<ManifestVolume, 'group'>[]> {
+  const archives = new Map<string, Pick<ManifestVolume, 'archive' | 'sizeBytes' | 'omissions' | 'pausedMs'>>()
   found.misplaced = []
   for await (const item of caller.stream('backups.data', params, signal)) {
     if (item.type === 'group') found.members = item.bindings
@@ -285,7 +285,7 @@ async function saveGroup(
 }
 
 /** Deletes the objects of streams that were given up, and writes the manifest if all others are whole. Resolves with the run's size. */
-async function finish({ target, key, signal, pin }: BackupRunDeps, head: string, manifest: Manifest): Promise<number> {
+async function finish({ target, key, signal, pin }: BackupRunDeps, head: string, manifest: BackupManifest): Promise<number> {
   const { run, missing } = manifest
   const needed = new Map([[headName, toBytes(head).length], ...streamsOf(manifest).flatMap(objectSizesOf)])
   const objects = await checkedObjects(target, run, needed, signal)
@@ -304,7 +304,7 @@ async function finish({ target, key, signal, pin }: BackupRunDeps, head: string,
 }
 
 /** Lists a backup's objects. A server or proxy may acknowledge an upload that it has truncated or dropped. */
-async function checkedObjects(target: Target, run: string, sizes: ReadonlyMap<string, number>, signal: AbortSignal) {
+async function checkedObjects(target: ObjectStore, run: string, sizes: ReadonlyMap<string, number>, signal: AbortSignal) {
   const objects = await objectsIn(target, run, signal)
   for (const [name, sentBytes] of sizes) {
     const storedBytes = objects.get(name)?.sizeBytes

@@ -1,9 +1,9 @@
 import { whenAborted } from '../../../base/async/abort.js'
 import { deferred } from '../../../base/async/deferred.js'
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
-import { type ControllerLoop, controllerLoop, type Round } from '../../../control/manager/controllers/controller.js'
+import { type ControllerLoop, type ControllerRound, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import { type StoredBlob, shortDigest } from '../../../model/data/blob.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
@@ -11,7 +11,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { sealedSizeOf } from '../index.js'
 import { type BlobDeps, ofNode } from './deps.js'
 import { type BlobPlan, blobStoresOf, compareStore, holdOp, liveHolders, planBlobs } from './placement.js'
-import { Uploads } from './uploads.js'
+import { BlobUploads } from './uploads.js'
 
 /** The pause after a change of services or nodes, which gathers changes. A new blob is copied at once. */
 const gatherMs = 500
@@ -26,7 +26,7 @@ const opsPerCommandMax = 1_000
 /** Keeps two copies of every blob that is needed, and removes the rest. */
 export class BlobController {
   readonly loop: ControllerLoop
-  readonly uploads: Uploads
+  readonly uploads: BlobUploads
   readonly #deps: BlobDeps
   /** The files that are being copied, and those that are being verified. */
   readonly #copying = new Set<string>()
@@ -36,7 +36,7 @@ export class BlobController {
   /** The nodes that have listed their blob stores, each with the start of the peer that did so. */
   readonly #swept = new Map<string, string>()
   readonly #sweeping = new Set<string>()
-  readonly #limit = limited(sweepsAtOnceMax)
+  readonly #limit = limitConcurrency(sweepsAtOnceMax)
   #changed = deferred()
   /** False until the first blob appears. Until then no node is asked anything. */
   #isActive: boolean
@@ -60,7 +60,7 @@ export class BlobController {
       retryMs: retryMs.other,
       round: (round) => (this.#isActive ? this.#round(round) : undefined),
     })
-    this.uploads = new Uploads(deps, this.loop.signal)
+    this.uploads = new BlobUploads(deps, this.loop.signal)
     whenAborted(this.loop.signal, () => this.#changed.resolve())
   }
 
@@ -97,7 +97,7 @@ export class BlobController {
     })
   }
 
-  #round({ view }: Round): void {
+  #round({ view }: ControllerRound): void {
     const nowMs = this.#deps.store.time.now()
     this.#recordGone()
     const { ops, wanting, dueAtMs } = planBlobs(view, nowMs)

@@ -21,7 +21,7 @@ export interface BlobDeps extends Pick<ControlDeps, 'clock' | 'logger' | 'node' 
  * The reader's own copy comes first. Other readers are spread over the holders.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if no node that is up has a copy
  */
-export function locate(view: View, blob: StoredBlob, reader: string, openSecret: BlobDeps['openSecret']): BlobLocation {
+export function blobLocationFor(view: View, blob: StoredBlob, reader: string, openSecret: BlobDeps['openSecret']): BlobLocation {
   const { digest, sizeBytes, file, image } = blob
   const live = liveHolders(view, blob)
   if (file === undefined || live.length === 0) {

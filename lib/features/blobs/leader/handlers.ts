@@ -4,10 +4,10 @@ import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { systemRandom } from '../../../base/system.js'
-import { memory } from '../../../base/text/size-text.js'
+import { formatMemory } from '../../../base/text/size-text.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
-import { unfenced, type Writer } from '../../../control/manager/api/writer.js'
+import { type CommandWriter, withoutDeployFence } from '../../../control/manager/api/writer.js'
 import { slotsComingTo } from '../../../control/orchestrator/volumes/targets.js'
 import { blobBytesMax, blobReservedMs, blobsOfTask, type StoredBlob } from '../../../model/data/blob.js'
 import { isTerminal, taskId } from '../../../model/tasks/task.js'
@@ -21,7 +21,7 @@ import { missingBlob } from '../../../protocol/store/resources/blob/ops.js'
 import { withLayers } from '../../../protocol/store/resources/blob/queries.js'
 import { sealedSizeOf } from '../index.js'
 import type { BlobController } from './blob-controller.js'
-import { type BlobDeps, locate, ofNode } from './deps.js'
+import { type BlobDeps, blobLocationFor, ofNode } from './deps.js'
 import { blobStoresOf, isDurable, liveHolders, reportBlobs, takersOf } from './placement.js'
 
 export interface BlobHandlerDeps extends ControlDeps, Pick<BlobDeps, 'callBlobStore' | 'bulk'> {
@@ -34,7 +34,7 @@ const awaitMs = 2_000
 /** The most nodes that are asked for space. */
 const requestsMax = 8
 
-export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handlers<keyof typeof blobMethods> {
+export function blobHandlers(deps: BlobHandlerDeps, { submit }: CommandWriter): Handlers<keyof typeof blobMethods> {
   const { store, clock } = deps
   const isStored = (blob: StoredBlob | undefined): boolean => blob !== undefined && liveHolders(store.view(), blob).length > 0
   return {
@@ -63,7 +63,7 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handler
       // Known blobs come first. Otherwise they could give way to the new blobs of their own image.
       const inOrder = blobs.toSorted((a, b) => Number(!found(a.digest)) - Number(!found(b.digest)))
       const ops = inOrder.filter((each) => !isFresh(each)).map((each) => opOf(each, receivers.get(each.digest)))
-      if (ops.length > 0) await submit(ops, missing.length > 0 ? context : unfenced(context))
+      if (ops.length > 0) await submit(ops, missing.length > 0 ? context : withoutDeployFence(context))
       for (const blob of blobs.flatMap(({ digest }) => found(digest) ?? [])) deps.blobController().forgive(blob)
       return blobs.map(({ digest }) => digest).filter((digest) => !isStored(found(digest)))
     },
@@ -85,14 +85,14 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handler
       const blob = spec && withLayers(view, blobsOfTask(spec), spec.namespace).find((each) => each.digest === digest)
       if (blob === undefined) throw missingBlob(digest)
       if (isDoubted) deps.blobController().verifyCopies(blob)
-      return locate(view, blob, ref, deps.openSecret)
+      return blobLocationFor(view, blob, ref, deps.openSecret)
     },
   }
 }
 
 function rejectSize(size: number): void {
   if (size <= blobBytesMax) return
-  const message = `one file or layer may have ${memory(blobBytesMax)}, and this has ${memory(size)}`
+  const message = `one file or layer may have ${formatMemory(blobBytesMax)}, and this has ${formatMemory(size)}`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'blob', size, limit: blobBytesMax })
 }
 

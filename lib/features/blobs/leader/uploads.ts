@@ -20,7 +20,7 @@ interface Progress {
 }
 
 /** The leader encrypts and verifies each upload, and passes it on to one node. That node never sees the key. */
-export class Uploads {
+export class BlobUploads {
   /** The files that have their final name on a node, but are not in the tables yet. */
   readonly finishing = new Set<string>()
   readonly #deps: BlobDeps

@@ -2,15 +2,15 @@
 
 import { deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
-import type { DialResult } from '../../../control/dispatcher/confirmations.js'
-import type { Membership } from '../../../control/dispatcher/index.js'
+import type { DialResult } from '../../../control/dispatcher/exit-probes.js'
+import type { MembershipView } from '../../../control/dispatcher/index.js'
 import { type Lease, reserveMs } from '../../../model/apps/lease.js'
 import { afterFairly } from '../../../overlay/transport/index.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export interface DialDeps {
   readonly clock: Clock
-  readonly membership: Pick<Membership, 'presentStart'> | undefined
+  readonly membership: Pick<MembershipView, 'presentStart'> | undefined
   dial(address: string): Promise<DialResult>
 }
 

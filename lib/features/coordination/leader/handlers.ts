@@ -2,7 +2,7 @@
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
-import type { Writer } from '../../../control/manager/api/writer.js'
+import type { CommandWriter } from '../../../control/manager/api/writer.js'
 import { keyIn, leaseId, nameKey, type Run, reserveMs } from '../../../model/apps/lease.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import type { LeaseResponse, leaseMethods } from '../../../protocol/contract/apps/leases.js'
@@ -26,7 +26,7 @@ const defaultElections = 5
 /** Work that ran this long before it failed starts again after the shortest delay. */
 const steadyMs = 60_000
 
-export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<Writer, 'submit'>): Handlers<keyof typeof leaseMethods> {
+export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<CommandWriter, 'submit'>): Handlers<keyof typeof leaseMethods> {
   const { store, clock, electionMs } = deps
   const write = (change: LeaseChange, context: CallContext) =>
     submit([{ wallMs: clock.wallMs(), ...change, ...inNamespace(context.namespace) }], context)

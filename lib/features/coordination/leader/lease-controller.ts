@@ -8,7 +8,7 @@ import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { queueMicrotask } from '../../../base/timers.js'
-import { Confirmations } from '../../../control/dispatcher/confirmations.js'
+import { ExitProbes } from '../../../control/dispatcher/exit-probes.js'
 import type { Controller } from '../../../control/manager/controllers/leadership.js'
 import { deathGraceMs, type Lease, nameKey, ticketKey } from '../../../model/apps/lease.js'
 import { settledUntil, timeToRepeat } from '../../../model/apps/schedule-history.js'
@@ -60,14 +60,14 @@ export class LeaseController implements Controller {
   /** The namespaces whose duties are to be spread next. */
   readonly #unspread = new Set<string>()
   readonly #stopping = new AbortController()
-  readonly #dials: Confirmations
+  readonly #dials: ExitProbes
   #unobserve: (() => void) | undefined
   #cancelSpread: (() => void) | undefined
 
   constructor(deps: LeaseControllerDeps) {
     this.#deps = deps
     const { clock, dial } = deps
-    this.#dials = new Confirmations({ clock, dial, address: (id) => this.#addressOf(id), refused: (id) => this.#refused(id) })
+    this.#dials = new ExitProbes({ clock, dial, address: (id) => this.#addressOf(id), refused: (id) => this.#refused(id) })
   }
 
   start(): void {

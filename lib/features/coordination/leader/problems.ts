@@ -1,7 +1,13 @@
 /** Finds the singletons, schedules and leader work of apps that throw, and scheduled runs that were cut short. Pure. */
 
-import type { Found, ProblemContext } from '../../../control/manager/problem-context.js'
-import { closed, headOf, type ProblemOutcome, recovered, unknown } from '../../../control/manager/problem-outcome.js'
+import type { FoundProblem, ProblemContext } from '../../../control/manager/problem-context.js'
+import {
+  closedBecause,
+  headOf,
+  type ProblemOutcome,
+  recovered,
+  unknownBecause,
+} from '../../../control/manager/problem-outcome.js'
 import { failedRuns } from '../../../model/apps/failed-runs.js'
 import { type DutyRecord, nameKey } from '../../../model/apps/lease.js'
 import { span } from '../../../model/nodes/host-measures.js'
@@ -18,14 +24,14 @@ const kindLabels = { singleton: 'Singleton', schedule: 'Schedule', leader: 'Lead
 
 export const dutyProblems = { finders: [findDuties], endings: { duty: endOfDuty } }
 
-function* findDuties(context: ProblemContext): Generator<Found> {
+function* findDuties(context: ProblemContext): Generator<FoundProblem> {
   for (const duty of context.view.leases.duties()) {
     const problem = ofDuty(context, duty) ?? ofLostRun(context, duty) ?? ofHungRun(context, duty)
     if (problem !== undefined) yield problem
   }
 }
 
-function ofDuty({ view, wallMs }: ProblemContext, duty: DutyRecord): Found | undefined {
+function ofDuty({ view, wallMs }: ProblemContext, duty: DutyRecord): FoundProblem | undefined {
   const { name, kind, runs } = duty
   const [newest] = runs
   // A schedule's failure stays until a run succeeds. Work that is meant to last may also end by moving to another peer.
@@ -52,7 +58,7 @@ function ofDuty({ view, wallMs }: ProblemContext, duty: DutyRecord): Found | und
   }
 }
 
-function ofLostRun({ view }: ProblemContext, duty: DutyRecord): Found | undefined {
+function ofLostRun({ view }: ProblemContext, duty: DutyRecord): FoundProblem | undefined {
   const last = duty.runs.find(({ outcome }) => outcome !== 'running')
   if (duty.kind !== 'schedule' || last?.outcome !== 'lost' || view.leases.isIdle(nameKey(duty))) return undefined
   return {
@@ -67,7 +73,7 @@ function ofLostRun({ view }: ProblemContext, duty: DutyRecord): Found | undefine
   }
 }
 
-function ofHungRun({ view, wallMs }: ProblemContext, duty: DutyRecord): Found | undefined {
+function ofHungRun({ view, wallMs }: ProblemContext, duty: DutyRecord): FoundProblem | undefined {
   const [run, skip] = [duty.runs[0], duty.skips?.[0]]
   if (run?.outcome !== 'running' || skip?.why !== 'busy' || skip.toMs <= run.startedMs) return undefined
   return {
@@ -86,11 +92,11 @@ function endOfDuty({ view, wallMs }: ProblemContext, subject: string): ProblemOu
   const [namespace, name] = headOf(subject)
   const key = nameKey({ ...inNamespace(namespace), name })
   const duty = view.leases.duty(key)
-  if (duty === undefined) return closed('its record was removed')
+  if (duty === undefined) return closedBecause('its record was removed')
   const { kind, runs } = duty
   const outcomes = kind === 'schedule' ? ['ok', 'failed', 'lost'] : ['ok', 'failed']
   if (runs.find(({ outcome }) => outcomes.includes(outcome))?.outcome === 'ok') return recovered
-  if (view.leases.isIdle(key)) return closed('no process offers it any more')
+  if (view.leases.isIdle(key)) return closedBecause('no process offers it any more')
   const lasts = kind !== 'schedule' && runs[0]?.outcome === 'running' && failedRuns(duty, wallMs) <= 1
-  return lasts ? recovered : unknown('no run has succeeded, or lasted long enough')
+  return lasts ? recovered : unknownBecause('no run has succeeded, or lasted long enough')
 }

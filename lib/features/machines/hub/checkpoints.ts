@@ -6,7 +6,7 @@ import type { Logger } from '../../../base/logger.js'
 import { isCheckpointDue, plainName } from '../../../model/apps/machine.js'
 import type { MachineOp } from '../../../protocol/store/resources/machine/ops.js'
 import type { Accepted, Store, SubmitOptions } from '../../../protocol/store/store.js'
-import type { Copy } from '../index.js'
+import type { MachineCopy } from '../index.js'
 
 export interface CheckpointDeps {
   readonly store: Pick<Store, 'view'>
@@ -51,7 +51,7 @@ export class Checkpoints {
    * Tries to give a new machine its record and a checkpoint of its initial state. Returns undefined once it has both.
    * Concurrent proposals share one attempt, so they continue in their order of arrival.
    */
-  open(copy: Copy): Promise<void> | undefined {
+  open(copy: MachineCopy): Promise<void> | undefined {
     const { name } = copy
     if (!this.#opening.has(name) && this.#deps.store.view().machines.get(name)?.checkpoint === undefined) {
       const opening = this.#open(copy).finally(() => this.#opening.delete(name))
@@ -61,7 +61,7 @@ export class Checkpoints {
   }
 
   /** Starts a checkpoint if one is due, and returns the write in progress. That promise never rejects. */
-  check(copy: Copy): Promise<void> | undefined {
+  check(copy: MachineCopy): Promise<void> | undefined {
     const { store } = this.#deps
     const { name } = copy
     const record = store.view().machines.get(name)
@@ -72,7 +72,7 @@ export class Checkpoints {
   }
 
   /** Resolves once a checkpoint includes the commands from before the call, or was abandoned. @throws ERR_SKEIN_MACHINE_FAILED */
-  async flush(copy: Copy): Promise<void> {
+  async flush(copy: MachineCopy): Promise<void> {
     const { name, lastIndex } = copy
     const isDone = (): boolean => (this.#deps.store.view().machines.get(name)?.checkpoint?.index ?? 0) >= lastIndex
     await this.#writing.get(name)
@@ -91,13 +91,13 @@ export class Checkpoints {
     if (this.#isResting(name)) await this.#deps.refresh(name).catch(() => undefined) // each copy logs its own failure
   }
 
-  #start(copy: Copy): Promise<void> {
+  #start(copy: MachineCopy): Promise<void> {
     const writing = this.#attempt(copy).finally(() => this.#writing.delete(copy.name))
     this.#writing.set(copy.name, writing)
     return writing
   }
 
-  async #open(copy: Copy): Promise<void> {
+  async #open(copy: MachineCopy): Promise<void> {
     const { store, submit } = this.#deps
     const { name } = copy
     if (store.view().machines.get(name) === undefined) {
@@ -107,7 +107,7 @@ export class Checkpoints {
     await this.check(copy)
   }
 
-  async #attempt(copy: Copy): Promise<void> {
+  async #attempt(copy: MachineCopy): Promise<void> {
     const { clock, logger } = this.#deps
     const { name } = copy
     const beganMs = clock.now()
@@ -123,7 +123,7 @@ export class Checkpoints {
     }
   }
 
-  async #write(copy: Copy): Promise<void> {
+  async #write(copy: MachineCopy): Promise<void> {
     const { submit, term } = this.#deps
     const [{ name }, signal, checkpoint] = [copy, term(), nanoid(12)]
     const { index, pieces } = await copy.capture({ deadlineMs: catchUpMs, signal })
@@ -138,6 +138,6 @@ export class Checkpoints {
   }
 }
 
-function versionOf({ version }: Copy): { readonly version?: number } {
+function versionOf({ version }: MachineCopy): { readonly version?: number } {
   return version === 0 ? {} : { version }
 }

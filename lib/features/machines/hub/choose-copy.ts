@@ -4,13 +4,13 @@ import type { Machine } from '../../../model/apps/machine.js'
 import type { CopyReport } from '../index.js'
 
 /** The leader's own copy comes first in every list, and wins ties. */
-export interface Candidate extends CopyReport {
+export interface CopyCandidate extends CopyReport {
   readonly node: string
 }
 
 type Versions = Pick<Machine, 'version' | 'checkpoint' | 'tailCommands'>
 
-export type Choice =
+export type CopyChoice =
   | { readonly type: 'serve'; readonly node: string }
   /** Another version takes over. If there is a tail, `writer` first replaces it with a checkpoint. */
   | { readonly type: 'switch'; readonly version: number; readonly writer: string | undefined }
@@ -18,7 +18,7 @@ export type Choice =
   | { readonly type: 'last resort'; readonly node: string | undefined }
 
 /** @param needed The version of the codec that encoded the command, or 0. Older code may be unable to decode it. */
-export function chooseForCommand(record: Versions | undefined, needed: number, copies: readonly Candidate[]): Choice {
+export function chooseForCommand(record: Versions | undefined, needed: number, copies: readonly CopyCandidate[]): CopyChoice {
   const open = copies.filter(({ isClosing, version }) => !isClosing && version >= needed)
   const current = open.filter(({ version }) => record === undefined || version === (record.version ?? 0))
   const server = current.find(({ state }) => state === 'working')
@@ -28,13 +28,13 @@ export function chooseForCommand(record: Versions | undefined, needed: number, c
   return step ?? lastResort([...open, ...copies])
 }
 
-export function chooseForQuery(copies: readonly Candidate[]): Choice {
+export function chooseForQuery(copies: readonly CopyCandidate[]): CopyChoice {
   const server = copies.find(({ state }) => state === 'working')
   return server === undefined ? lastResort(copies) : { type: 'serve', node: server.node }
 }
 
 /** The manager that can write a checkpoint of the tail. */
-export function writerOf({ version: written = 0 }: Versions, copies: readonly Candidate[]): string | undefined {
+export function writerOf({ version: written = 0 }: Versions, copies: readonly CopyCandidate[]): string | undefined {
   const sound = copies.filter(({ state }) => state === 'working' || state === 'restoring')
   const same = sound.filter(({ version }) => version === written)
   // The first version may replay commands without one, if no manager runs the code from before.
@@ -43,7 +43,7 @@ export function writerOf({ version: written = 0 }: Versions, copies: readonly Ca
 }
 
 /** The managers that can write a checkpoint instead of `writer`. A copy with a fault may differ, so it comes last. */
-export function standInsOf(writer: string, copies: readonly Candidate[]): readonly string[] {
+export function standInsOf(writer: string, copies: readonly CopyCandidate[]): readonly string[] {
   const version = copies.find(({ node }) => node === writer)?.version
   return copies
     .filter((each) => each.node !== writer && each.state === 'working' && each.version === version)
@@ -55,14 +55,14 @@ export function standInsOf(writer: string, copies: readonly Candidate[]): readon
  * Moves to the newer version once it has as many copies as the present one. Otherwise a deploy that kills the last old process
  * would leave commands that no copy can replay. A single canary does not take over by itself.
  */
-export function chooseUpgrade(record: Versions, copies: readonly Candidate[]): Choice | undefined {
+export function chooseUpgrade(record: Versions, copies: readonly CopyCandidate[]): CopyChoice | undefined {
   const running = copies.filter(({ state, isClosing }) => state !== 'stopped' && !isClosing)
   const newer = running.filter(({ version }) => version > (record.version ?? 0))
   const present = running.filter(({ version }) => version === (record.version ?? 0))
   return newer.length >= present.length ? switchTo(record, newer, copies) : undefined
 }
 
-function switchTo(record: Versions, targets: readonly Candidate[], copies: readonly Candidate[]): Choice | undefined {
+function switchTo(record: Versions, targets: readonly CopyCandidate[], copies: readonly CopyCandidate[]): CopyChoice | undefined {
   const { version: written = 0, checkpoint, tailCommands } = record
   // Older code cannot read a checkpoint of newer code.
   const least = Math.max(checkpoint?.version ?? 0, tailCommands > 0 ? written : 0)
@@ -73,6 +73,6 @@ function switchTo(record: Versions, targets: readonly Candidate[], copies: reado
   return { type: 'switch', version: Math.min(...versions.map(({ version }) => version)), writer }
 }
 
-function lastResort(copies: readonly Candidate[]): Choice {
+function lastResort(copies: readonly CopyCandidate[]): CopyChoice {
   return { type: 'last resort', node: (copies.find(({ state }) => state !== 'stopped') ?? copies[0])?.node }
 }

@@ -12,9 +12,9 @@ import { type Accepted, rejectionOf } from '../../../protocol/store/index.js'
 import { checkCapacityForCommand, fullTailRejection } from '../../../protocol/store/resources/machine/ops.js'
 import {
   briefRestoreMs,
-  type Copy,
   type CopyReport,
   decodePlain,
+  type MachineCopy,
   machineFailed,
   machineResponseOf,
   type OwnMachines,
@@ -159,7 +159,7 @@ export class CopyServer {
     return copy?.state === 'working' && copy.isCurrent && copy.version >= version && !this.#closes(copy)
   }
 
-  #closes({ version }: Copy): boolean {
+  #closes({ version }: MachineCopy): boolean {
     return this.#isClosing && version > 0
   }
 
@@ -237,7 +237,7 @@ async function prepare(deps: MachineDeps, checkpoints: Checkpoints, proposal: Pr
 async function checkQuota(
   { store, clock }: MachineDeps,
   checkpoints: Checkpoints,
-  copy: Copy,
+  copy: MachineCopy,
   data: Uint8Array,
   left: () => CallHead,
 ): Promise<void> {
@@ -252,7 +252,7 @@ async function checkQuota(
 }
 
 /** Only the last resort waits long for a `restore`, because another copy may be ready. */
-async function checkReady(deps: MachineDeps, copy: Copy, { isLastResort }: Proposal, head: CallHead): Promise<void> {
+async function checkReady(deps: MachineDeps, copy: MachineCopy, { isLastResort }: Proposal, head: CallHead): Promise<void> {
   if (isLastResort || head.deadlineMs <= 2 * briefRestoreMs) return await checkSound(deps, copy, head)
   await copy
     .at(0, () => undefined, { ...head, deadlineMs: 2 * briefRestoreMs })
@@ -267,7 +267,7 @@ function tooNew(name: string, version: number): SkeinError {
 }
 
 /** Throws why the copy cannot get past the tail. If it can, the caller tries again, and the leader then changes the version. */
-async function awaitVersion(deps: MachineDeps, copy: Copy, head: CallHead): Promise<never> {
+async function awaitVersion(deps: MachineDeps, copy: MachineCopy, head: CallHead): Promise<never> {
   await checkSound(deps, copy, head, copy.lastIndex)
   throw new SkeinError('ERR_SKEIN_NOT_LEADER', `machine ${plainName(copy.name)}: it is changing its version; ask again`, {
     leader: undefined,
@@ -275,7 +275,7 @@ async function awaitVersion(deps: MachineDeps, copy: Copy, head: CallHead): Prom
 }
 
 /** Waits while the copy restores, and throws if the copy has stopped. */
-async function checkSound(deps: MachineDeps, copy: Copy, head: CallHead, index = 0): Promise<void> {
+async function checkSound(deps: MachineDeps, copy: MachineCopy, head: CallHead, index = 0): Promise<void> {
   try {
     await copy.at(index, () => undefined, head)
   } catch (error) {
@@ -317,7 +317,7 @@ async function resultAt(
   }
 }
 
-async function copyOf(deps: MachineDeps, name: string, head: CallHead): Promise<Copy> {
+async function copyOf(deps: MachineDeps, name: string, head: CallHead): Promise<MachineCopy> {
   const { machines } = deps
   const copy =
     machines.get(name) ?? (await machines.named(name, { ...head, deadlineMs: Math.min(namingMs, head.deadlineMs / 2) }))

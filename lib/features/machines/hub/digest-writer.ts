@@ -4,7 +4,7 @@ import { digestLevel } from '../../../model/apps/machine.js'
 import { levelOf } from '../../../model/level.js'
 import type { MachineOp } from '../../../protocol/store/resources/machine/ops.js'
 import type { Store } from '../../../protocol/store/store.js'
-import type { Copy } from '../index.js'
+import type { MachineCopy } from '../index.js'
 
 export interface DigestDeps {
   readonly store: Pick<Store, 'view'>
@@ -18,7 +18,7 @@ const afterMs = 250
 
 export class DigestWriter {
   readonly #deps: DigestDeps
-  readonly #due = new Map<Copy, () => void>()
+  readonly #due = new Map<MachineCopy, () => void>()
   #isStopped = false
 
   constructor(deps: DigestDeps) {
@@ -26,7 +26,7 @@ export class DigestWriter {
   }
 
   /** Call after the copy has answered a proposal. */
-  served(copy: Copy): void {
+  served(copy: MachineCopy): void {
     const { clock, store } = this.#deps
     if (this.#isStopped || this.#due.has(copy) || levelOf(store.view().cluster) < digestLevel) return
     this.#due.set(
@@ -46,7 +46,7 @@ export class DigestWriter {
     this.#due.clear()
   }
 
-  async #write(copy: Copy): Promise<void> {
+  async #write(copy: MachineCopy): Promise<void> {
     const { submit, name } = this.#deps
     this.#due.get(copy)?.()
     this.#due.delete(copy)

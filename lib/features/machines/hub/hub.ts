@@ -14,7 +14,7 @@ import type { RaftRunner } from '../../../raft/runner/index.js'
 import type { OwnMachines } from '../index.js'
 import { CopyServer } from './copy-server.js'
 import { type MachineCaller, type MachineRequest, readMachineRequest } from './requests.js'
-import { Router } from './router.js'
+import { MachineRouter } from './router.js'
 
 export interface HubDeps
   extends Pick<FeatureDeps, 'clock' | 'leaderNode' | 'leading' | 'logger' | 'managers' | 'node' | 'random' | 'store'> {
@@ -33,7 +33,7 @@ const writeMs = 10_000
 const checkIntervalMs = 250
 
 export class MachineHub {
-  readonly router: Router
+  readonly router: MachineRouter
   readonly #deps: HubDeps
   readonly #server: CopyServer
 
@@ -41,7 +41,7 @@ export class MachineHub {
     this.#deps = deps
     const { node, store, raft } = deps
     const others = () => deps.managers().filter((each) => each !== node && this.#isResponsive(each))
-    this.router = new Router({ ...deps, call: this.#call, others })
+    this.router = new MachineRouter({ ...deps, call: this.#call, others })
     this.#server = new CopyServer({
       ...deps,
       submit: (ops, options) => this.#submit(ops, options),

@@ -12,8 +12,8 @@ import type { Params, Result } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { Accepted, Store } from '../../../protocol/store/index.js'
 import {
-  type Candidate,
-  type Choice,
+  type CopyCandidate,
+  type CopyChoice,
   chooseForCommand,
   chooseForQuery,
   chooseUpgrade,
@@ -38,12 +38,12 @@ const choicesMax = 4
 /** The errors of a link, which say nothing about the call. */
 const lost = ['ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_STOPPED', 'ERR_SKEIN_UNKNOWN_METHOD'] as const
 
-export class Router {
+export class MachineRouter {
   readonly #deps: RouterDeps
   /** By machine: the other manager that served last. */
   readonly #servers = new Map<string, string>()
   /** By machine, shared by concurrent calls, which therefore keep their order. */
-  readonly #polls = new Map<string, Promise<readonly Candidate[]>>()
+  readonly #polls = new Map<string, Promise<readonly CopyCandidate[]>>()
   readonly #switches = new Map<string, Promise<void>>()
   /** The request ids of the commands that other managers serve now, each with its number of attempts. */
   readonly #delegated = new Map<string, number>()
@@ -57,7 +57,7 @@ export class Router {
     const left = countdown(this.#deps.clock, head)
     const switching = this.#switches.get(name)
     if (switching !== undefined) await this.#awaitSwitch(name, switching, left())
-    const choose = (copies: readonly Candidate[]) => chooseForCommand(this.#record(name), version, copies)
+    const choose = (copies: readonly CopyCandidate[]) => chooseForCommand(this.#record(name), version, copies)
     const serve = (node: string, isLastResort: boolean) => this.#delegate(node, { ...params, isLastResort }, left())
     try {
       return await this.#route(name, choose, left, serve)
@@ -112,7 +112,7 @@ export class Router {
 
   async #route<T>(
     name: string,
-    choose: (copies: readonly Candidate[]) => Choice,
+    choose: (copies: readonly CopyCandidate[]) => CopyChoice,
     left: () => CallHead,
     serve: (node: string, isLastResort: boolean) => Promise<T | null>,
     first = this.#deps.node,
@@ -185,9 +185,9 @@ export class Router {
   }
 
   /** Never rejects. */
-  #poll(name: string): Promise<readonly Candidate[]> {
+  #poll(name: string): Promise<readonly CopyCandidate[]> {
     const { node: self, others, call } = this.#deps
-    const reportOf = async (node: string): Promise<readonly Candidate[]> => {
+    const reportOf = async (node: string): Promise<readonly CopyCandidate[]> => {
       const report = await call(node, 'report', { name }, this.#head(reportMs)).catch(() => null) // it cannot serve either
       return report === null ? [] : [{ ...report, node }]
     }
@@ -195,7 +195,7 @@ export class Router {
   }
 
   /** Commands wait meanwhile, so that the tail stays empty. If one slips in, the version stays and the caller chooses again. */
-  #switch(name: string, { version, writer }: Extract<Choice, { type: 'switch' }>): Promise<void> {
+  #switch(name: string, { version, writer }: Extract<CopyChoice, { type: 'switch' }>): Promise<void> {
     const { store } = this.#deps
     return shared(this.#switches, name, async () => {
       if (writer !== undefined) {

@@ -15,20 +15,29 @@ import {
 import { isLagging, overloadRemedy, remedyUnlessLagging } from '../../../model/nodes/overload.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
-import { type CheckIssue, type DoctorContext, findingOf, namesOf, nodeIssues, nodeNames, unknown, watch } from './findings.js'
+import {
+  type CheckIssue,
+  type DoctorContext,
+  findingOf,
+  namesOf,
+  nodeIssues,
+  nodeNames,
+  unknownIssue,
+  watchIssue,
+} from './findings.js'
 
 /** Empty if a majority of the voters that stay are known to reach each other. */
 export function linkIssues({ status, nodes, next, dials }: DoctorContext): readonly CheckIssue[] {
   const unchecked = { code: 'links-unchecked' } as const
   // An upgrade from an older release must be able to begin.
-  if ('remedy' in dials) return [{ ...unknown(unchecked, dials.remedy), state: dials.isLasting ? 'watch' : 'stop' }]
+  if ('remedy' in dials) return [{ ...unknownIssue(unchecked, dials.remedy), state: dials.isLasting ? 'watch' : 'stop' }]
   const staying = dials.answering.filter((id) => id !== next)
   const pairs = evaluatePairs(staying, dials.dials)
   const needed = next === undefined ? 1 : 0
   const { voters } = status.quorum
   if (failureTolerance(voters, staying, [...pairs.cut, ...pairs.unknown]) >= needed) return []
   if (pairs.cut.length === 0 || failureTolerance(voters, staying, pairs.cut) >= needed)
-    return [{ ...unknown(unchecked, 'try again'), state: 'stop' }]
+    return [{ ...unknownIssue(unchecked, 'try again'), state: 'stop' }]
   const apart = among(nodes, pairs.cut.flat())
   const text = describeCut(pairs.cut, (id) => namesOf(among(nodes, [id])))
   return [
@@ -42,7 +51,7 @@ export function linkIssues({ status, nodes, next, dials }: DoctorContext): reado
 
 export function findAddresses(context: DoctorContext): Finding {
   const { nodes, dials } = context
-  if ('remedy' in dials) return findingOf('addresses', '', [unknown({ code: 'unchecked', why: dials.why }, dials.remedy)])
+  if ('remedy' in dials) return findingOf('addresses', '', [unknownIssue({ code: 'unchecked', why: dials.why }, dials.remedy)])
   const untried = among(nodes, dials.untried)
   const remedy = untried.every(isOlder) ? 'upgrade them' : 'try again in a minute'
   const others = nodes.some(({ state }) => state === 'down') ? 'other nodes that are up' : 'other nodes'
@@ -50,12 +59,12 @@ export function findAddresses(context: DoctorContext): Finding {
   return findingOf('addresses', nodes.some(({ address }) => address === '') ? `${fine}, where they listen` : fine, [
     ...(context.isHealthCheck ? [] : dependantIssues(context, dials)),
     ...closedPortIssues(context, dials),
-    ...nodeIssues(untried, 'dials-untried', remedy, unknown),
+    ...nodeIssues(untried, 'dials-untried', remedy, unknownIssue),
   ])
 }
 
 /** The nodes that are up, and that some node has failed to dial. */
-export function undiallable({ nodes, dials }: DoctorContext): readonly Node[] {
+export function undiallableNodes({ nodes, dials }: DoctorContext): readonly Node[] {
   const ids = 'remedy' in dials ? [] : dials.dials.filter(isFailed).map(({ to }) => to)
   return among(nodes, ids).filter(({ state }) => state !== 'down')
 }
@@ -80,7 +89,7 @@ function dependantIssues({ nodes, next }: DoctorContext, { dials }: DialReport):
 }
 
 function closedPortIssues(context: DoctorContext, { dials }: DialReport): readonly CheckIssue[] {
-  const closed = undiallable(context)
+  const closed = undiallableNodes(context)
   if (closed.length === 0) return []
   const details = closed.map(({ id, name, address }) => {
     const diallers = dials.filter((dial) => dial.to === id && isFailed(dial)).map(({ from }) => from)
@@ -92,7 +101,7 @@ function closedPortIssues(context: DoctorContext, { dials }: DialReport): readon
   )
   const ofWitnesses = witnesses.every(({ load }) => isLagging(load)) ? overloadRemedy(witnesses) : undefined
   const remedy = ofWitnesses ?? remedyUnlessLagging(closed, closedPortRemedy)
-  return [watch({ code: 'nodes-unreachable', nodes: nodeNames(closed), details }, remedy)]
+  return [watchIssue({ code: 'nodes-unreachable', nodes: nodeNames(closed), details }, remedy)]
 }
 
 function isOlder(node: Node): boolean {

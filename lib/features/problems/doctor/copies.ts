@@ -7,7 +7,7 @@ import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { BlobReport } from '../../../protocol/contract/data/blobs.js'
 import type { VolumeTransfers } from '../../../protocol/contract/data/transfers.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
-import { warning } from './findings.js'
+import { checkWarning } from './findings.js'
 
 const kinds = [
   ['lost', 'no-replica', 'bring back the nodes that are down, or deploy or push again'],
@@ -22,7 +22,7 @@ export function findFailedCopies(cluster: Pick<VolumeTransfers, 'transfers'>, ca
     const failed = (await cluster.transfers(call)).items.filter(({ isScheduled, phase }) => isScheduled && phase === 'failed')
     const named = failed.slice(0, failuresMax).map((copy) => {
       const volumes = copy.volumes.map((name) => qualifiedName(copy, name))
-      return warning(
+      return checkWarning(
         'copies',
         { code: 'copy-failed', volumes, why: copy.reason },
         'fix the cause; skein volume snapshot ls shows the age of the other snapshots',
@@ -31,7 +31,7 @@ export function findFailedCopies(cluster: Pick<VolumeTransfers, 'transfers'>, ca
     const more = failed.length - named.length
     return more === 0
       ? named
-      : [...named, warning('copies', { code: 'more-copies-failed', more }, 'see skein volume transfers --all-namespaces')]
+      : [...named, checkWarning('copies', { code: 'more-copies-failed', more }, 'see skein volume transfers --all-namespaces')]
   })
 }
 
@@ -47,7 +47,7 @@ export function findMissedSchedules(cluster: Pick<Cluster, 'problems'>, call: Ca
       const { id, kind, title, detail, remedy } = problem
       const code = costs.includes(problem) ? 'backup-cost' : 'schedule-missed'
       const text = `${title.charAt(0).toLowerCase()}${title.slice(1)}: ${detail}`
-      return warning(kind === 'backup' ? 'backups' : 'copies', { code, problem: id, text }, remedy)
+      return checkWarning(kind === 'backup' ? 'backups' : 'copies', { code, problem: id, text }, remedy)
     })
   })
 }
@@ -57,7 +57,7 @@ export function findCopies(cluster: { checkBlobs(o: Call): Promise<BlobReport> }
     const report = await cluster.checkBlobs(call)
     return kinds.flatMap(([kind, code, remedy]) => {
       const { count, first } = report[kind]
-      return count === 0 ? [] : warning('copies', { code, names: first, more: count - first.length }, remedy)
+      return count === 0 ? [] : checkWarning('copies', { code, names: first, more: count - first.length }, remedy)
     })
   })
 }
@@ -70,7 +70,7 @@ export function findUnsaved(backups: Pick<Cluster['backups'], 'status'>, call: C
       ? 'wait for the next backup, or see skein backups schedule'
       : 'set one up with skein backups schedule URL'
     const reason = { code: 'not-backed-up', names, more: unsaved.length - names.length } as const
-    return unsaved.length === 0 ? [] : [warning('backups', reason, remedy)]
+    return unsaved.length === 0 ? [] : [checkWarning('backups', reason, remedy)]
   }, 'backups')
 }
 
@@ -81,6 +81,6 @@ async function checked(find: () => Promise<readonly Finding[]>, check: Finding['
     if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
     // Earlier releases store no blobs, and a worker may not ask about other namespaces.
     if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_FORBIDDEN'])) return []
-    return [{ ...warning(check, { code: 'unchecked', why: messageOf(error) }, 'try again'), unknown: true }]
+    return [{ ...checkWarning(check, { code: 'unchecked', why: messageOf(error) }, 'try again'), unknown: true }]
   }
 }

@@ -44,21 +44,26 @@ export function findingOf(check: Finding['check'], fine: string, issues: readonl
   }
 }
 
-export function warning(check: Finding['check'], reason: FindingReason, remedy: string): Finding {
-  return findingOf(check, '', [watch(reason, remedy)])
+export function checkWarning(check: Finding['check'], reason: FindingReason, remedy: string): Finding {
+  return findingOf(check, '', [watchIssue(reason, remedy)])
 }
 
 /** Repeats an entry of the problem list. */
 export function listedWarning(check: Finding['check'], { id, title, detail, remedy, unknown }: Problem): Finding {
   const text = `${unknown === undefined ? '' : 'last known: '}${title}${detail && ` (${detail})`}`
-  return warning(check, { code: 'problem-listed', problem: id, text }, remedy)
+  return checkWarning(check, { code: 'problem-listed', problem: id, text }, remedy)
 }
 
-export function nodeIssues(nodes: readonly Node[], code: NodeFindingCode, remedy: string, as = watch): readonly CheckIssue[] {
+export function nodeIssues(
+  nodes: readonly Node[],
+  code: NodeFindingCode,
+  remedy: string,
+  as = watchIssue,
+): readonly CheckIssue[] {
   return nodes.length === 0 ? [] : [as({ code, nodes: nodeNames(nodes) }, remedy)]
 }
 
-export function watch(reason: FindingReason, remedy: string): CheckIssue {
+export function watchIssue(reason: FindingReason, remedy: string): CheckIssue {
   return { state: 'watch', reason, remedy }
 }
 
@@ -70,6 +75,6 @@ export function nodeNames(nodes: readonly Node[]): readonly string[] {
   return nodes.map(({ name }) => name)
 }
 
-export function unknown(reason: FindingReason, remedy: string): CheckIssue {
+export function unknownIssue(reason: FindingReason, remedy: string): CheckIssue {
   return { state: 'watch', unknown: true, reason, remedy }
 }

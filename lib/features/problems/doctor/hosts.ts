@@ -6,7 +6,7 @@ import type { HostProblem } from '../../../model/nodes/host-problem.js'
 import { overloadRemedy } from '../../../model/nodes/overload.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { HostReport, Node } from '../../../protocol/contract/nodes.js'
-import { findingOf, unknown, watch } from './findings.js'
+import { findingOf, unknownIssue, watchIssue } from './findings.js'
 
 const fine = {
   rights: 'the engine, names and port 80 may be used',
@@ -30,7 +30,7 @@ export function findHosts(reports: readonly HostReport[], known: readonly Node[]
     if (groups.size === 0)
       return [{ check, state: 'fine', text: `${fine[check]} on ${listOf(reports.map(({ nodeName }) => nodeName))}` }]
     return [...groups.values()].map(({ text, reason: problem = hostReasonOf(text), remedy, nodes }) => {
-      const makeIssue = problem.code === 'unchecked' ? unknown : watch
+      const makeIssue = problem.code === 'unchecked' ? unknownIssue : watchIssue
       return findingOf(check, '', [makeIssue({ code: 'host-problem', nodes, problem, text }, remedy)])
     })
   })

@@ -4,7 +4,7 @@ import { isSkeinError } from '../../../base/errors.js'
 import { describeScope } from '../../../model/problem.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Problem, ProblemList } from '../../../protocol/contract/insight/problems.js'
-import { findingOf, listedWarning, unknown } from './findings.js'
+import { findingOf, listedWarning, unknownIssue } from './findings.js'
 
 /** Rejects if the list cannot be read, because a health check without it would pass during an outage. Old releases have no list. */
 export async function problemsForHealth(list: Promise<ProblemList>): Promise<readonly Problem[]> {
@@ -31,5 +31,5 @@ export function withOutages(findings: readonly Finding[], problems: readonly Pro
 export function findScope(list: ProblemList | undefined): readonly Finding[] {
   if (list?.limitedTo === undefined) return []
   const why = describeScope(list.limitedTo)
-  return [findingOf('services', '', [unknown({ code: 'unchecked', why }, "connect as the cluster's admin to see them")])]
+  return [findingOf('services', '', [unknownIssue({ code: 'unchecked', why }, "connect as the cluster's admin to see them")])]
 }

@@ -4,7 +4,7 @@ import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import { passedEndOfLife } from '../../../model/nodes/node-releases.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
-import { namesOf, nodeNames, warning } from './findings.js'
+import { checkWarning, namesOf, nodeNames } from './findings.js'
 
 export function findPlatform(nodes: readonly Node[], wallMs: number): readonly Finding[] {
   return [...findRuntimes(nodes, wallMs), ...findMtus(nodes)]
@@ -18,7 +18,9 @@ function findRuntimes(nodes: readonly Node[], wallMs: number): readonly Finding[
     return `Node ${version} on ${names} reached its end of life on ${passedEndOfLife(version, wallMs)}`
   })
   const remedy = 'install a supported Node; on servers, use skein server upgrade --node FILE'
-  return old.length === 0 ? [] : [warning('runtime', { code: 'runtime-end-of-life', nodes: nodeNames(old), details }, remedy)]
+  return old.length === 0
+    ? []
+    : [checkWarning('runtime', { code: 'runtime-end-of-life', nodes: nodeNames(old), details }, remedy)]
 }
 
 /** Docker uses 1500 whatever the host has. Where ICMP is filtered, TLS connections from containers then hang. */
@@ -31,5 +33,5 @@ function findMtus(nodes: readonly Node[]): readonly Finding[] {
   const details = bad.map(({ name, host, containers }) => `containers on ${name} use MTU ${containers} on a network with ${host}`)
   const least = Math.min(...bad.map(({ host }) => host))
   const remedy = `if builds or downloads hang, set "mtu": ${least} in /etc/docker/daemon.json, and com.docker.network.driver.mtu: ${least} in the driver_opts of your networks`
-  return [warning('mtu', { code: 'mtu-too-large', nodes: bad.map(({ name }) => name), details }, remedy)]
+  return [checkWarning('mtu', { code: 'mtu-too-large', nodes: bad.map(({ name }) => name), details }, remedy)]
 }

@@ -5,7 +5,7 @@
  * worker, but no other peer.
  */
 
-import { memory } from '../../../base/text/size-text.js'
+import { formatMemory } from '../../../base/text/size-text.js'
 import { findLevel, softwareOf } from '../../../model/level.js'
 import { portsOf } from '../../../model/nodes/dials.js'
 import { type HostMeasure, hostMeasures, isPast, span } from '../../../model/nodes/host-measures.js'
@@ -16,8 +16,17 @@ import { describeQuorum } from '../../../model/reasons/finding.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node, NodeLoad } from '../../../protocol/contract/nodes.js'
-import { findAddresses, linkIssues, undiallable } from './addresses.js'
-import { type CheckIssue, type DoctorContext, findingOf, namesOf, nodeIssues, nodeNames, unknown, watch } from './findings.js'
+import { findAddresses, linkIssues, undiallableNodes } from './addresses.js'
+import {
+  type CheckIssue,
+  type DoctorContext,
+  findingOf,
+  namesOf,
+  nodeIssues,
+  nodeNames,
+  unknownIssue,
+  watchIssue,
+} from './findings.js'
 
 export function findSafety(unsorted: DoctorContext): readonly Finding[] {
   // A manager of release 0.1.0 returns the nodes unsorted.
@@ -87,7 +96,7 @@ function quorumRemedy(context: DoctorContext, isLed: boolean): string {
 function findSilent({ nodes, isStale }: DoctorContext): Finding {
   const ready = nodes.filter(({ state }) => state === 'ready')
   return findingOf('nodes', `${nodes.length} of ${nodes.length} are ready`, [
-    ...(isStale ? [unknown({ code: 'no-leader' }, 'see quorum')] : []),
+    ...(isStale ? [unknownIssue({ code: 'no-leader' }, 'see quorum')] : []),
     ...nodeIssues(
       nodes.filter(({ state }) => state === 'down'),
       'nodes-down',
@@ -102,13 +111,13 @@ function findSilent({ nodes, isStale }: DoctorContext): Finding {
       ready.filter((node) => node.load !== undefined && !isTelling(node.load) && softwareOf(node)?.level === 1),
       'nodes-too-old',
       'check these manually',
-      unknown,
+      unknownIssue,
     ),
     ...nodeIssues(
       ready.filter(({ load }) => load === undefined),
       'nodes-not-reporting',
       'try again in a moment',
-      unknown,
+      unknownIssue,
     ),
   ])
 }
@@ -124,16 +133,18 @@ function findReleases({ status: { level = 1 }, nodes }: DoctorContext): Finding 
   const holders = levelCheck.type === 'stay' ? levelCheck.because.filter(({ why }) => why === 'held') : []
   const releases = versions.map(([version, its]) => ({ version, nodes: nodeNames(its) }))
   return findingOf('releases', `all run ${versions[0]?.[0] ?? 'the same'}, level ${level}`, [
-    ...(versions.length < 2 ? [] : [watch({ code: 'mixed-releases', releases }, 'upgrade the older ones too, managers first')]),
+    ...(versions.length < 2
+      ? []
+      : [watchIssue({ code: 'mixed-releases', releases }, 'upgrade the older ones too, managers first')]),
     ...nodeIssues(
       nodes.filter((node) => softwareOf(node) === undefined),
       'nodes-not-registered',
       'see nodes',
-      unknown,
+      unknownIssue,
     ),
     ...(holders.length === 0
       ? []
-      : [watch({ code: 'level-held', level }, 'skein level release, once you no longer need to downgrade')]),
+      : [watchIssue({ code: 'level-held', level }, 'skein level release, once you no longer need to downgrade')]),
   ])
 }
 
@@ -161,7 +172,7 @@ function routeIssues({ routes = [] }: CertificateAuthority): readonly CheckIssue
   }
   return (['acme', 'secret'] as const).flatMap((source) => {
     const problems = routes.flatMap((each) => (each.source === source ? (each.problem ?? []) : []))
-    return problems.length === 0 ? [] : [watch({ code: 'route-certificates', details: problems }, remedies[source])]
+    return problems.length === 0 ? [] : [watchIssue({ code: 'route-certificates', details: problems }, remedies[source])]
   })
 }
 
@@ -171,7 +182,7 @@ function findClocks(context: DoctorContext): Finding {
     check: 'clocks',
     fine: (most) => `within ${span(most)} of the leader's`,
     without: 'not compared yet',
-    more: nodeIssues(missing, 'clocks-uncompared', 'try again in a minute', unknown),
+    more: nodeIssues(missing, 'clocks-uncompared', 'try again in a minute', unknownIssue),
   })
 }
 
@@ -192,7 +203,7 @@ function findSyncs(context: DoctorContext): Finding {
 function findDatagrams(context: DoctorContext): Finding {
   const { nodes } = context
   const blocked = nodes.filter(({ load }) => load?.datagrams === false)
-  const closed = undiallable(context)
+  const closed = undiallableNodes(context)
   const remedy = remedyUnlessLagging(blocked, (others) => {
     const [withoutTcp, withTcp] = [
       others.filter((each) => closed.includes(each)),
@@ -214,7 +225,7 @@ function findDatagrams(context: DoctorContext): Finding {
 function findDisks(context: DoctorContext): Finding {
   return findMeasured(context, {
     check: 'disks',
-    fine: (least) => `at least ${memory(least)} free`,
+    fine: (least) => `at least ${formatMemory(least)} free`,
     without: 'no node reports its free disk space',
   })
 }
@@ -258,8 +269,8 @@ function findMeasured({ nodes, next, nowMs }: DoctorContext, { check, fine, with
 function unreportedIssues(nodes: readonly Node[]): readonly CheckIssue[] {
   const up = nodes.filter(({ state }) => state !== 'down')
   const untold = up.filter(({ load }) => load === undefined || !isTelling(load))
-  if (untold.length === up.length) return [unknown({ code: 'no-measurements' }, 'see nodes')]
-  return nodeIssues(untold, 'nodes-unmeasured', 'see nodes', unknown)
+  if (untold.length === up.length) return [unknownIssue({ code: 'no-measurements' }, 'see nodes')]
+  return nodeIssues(untold, 'nodes-unmeasured', 'see nodes', unknownIssue)
 }
 
 /**

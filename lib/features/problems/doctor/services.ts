@@ -12,7 +12,7 @@ import type { Problem } from '../../../protocol/contract/insight/problems.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { problemsOfService } from '../service-health.js'
-import { listedWarning, warning } from './findings.js'
+import { checkWarning, listedWarning } from './findings.js'
 
 export type ServiceReads = Pick<Cluster, 'tasks'> & { readonly services: Pick<Cluster['services'], 'list'> }
 
@@ -30,7 +30,7 @@ export async function findServices(
   const explained = short.slice(0, explainedMax).map(async (service) => {
     const { name, running, desired } = service
     const reason = service.why ?? (await explain(cluster, service, call))
-    return warning(
+    return checkWarning(
       'services',
       { code: 'tasks-missing', service: qualifiedName(service, name), running, desired },
       reason ?? `see skein service ps ${name}${flagOf(service)}`,
@@ -38,11 +38,12 @@ export async function findServices(
   })
   const others = short.slice(explainedMax).map((service) => qualifiedName(service, service.name))
   const list = short.some(({ namespace }) => namespace !== undefined) ? 'skein service ls --all-namespaces' : 'skein service ls'
-  const rest = others.length === 0 ? [] : [warning('services', { code: 'more-tasks-missing', services: others }, `see ${list}`)]
+  const rest =
+    others.length === 0 ? [] : [checkWarning('services', { code: 'more-tasks-missing', services: others }, `see ${list}`)]
   const unready = services.filter((each) => !isShort(each) && (each.ready ?? each.running) < each.running)
   const notReady = unready.map((service) => {
     const { name, running, ready = running, why = '' } = service
-    return warning('services', { code: 'tasks-not-ready', service: qualifiedName(service, name), ready, running }, why)
+    return checkWarning('services', { code: 'tasks-not-ready', service: qualifiedName(service, name), ready, running }, why)
   })
   const named = new Set([...short, ...unready])
   const unnamed = items.filter((service) => !named.has(service))
@@ -62,7 +63,7 @@ function findListed(services: readonly Service[], problems: readonly Problem[]):
     .map((each) => qualifiedName(each, each.name))
   return others.length === 0
     ? displayed
-    : [...displayed, warning('services', { code: 'more-problems-listed', services: others }, 'see skein status')]
+    : [...displayed, checkWarning('services', { code: 'more-problems-listed', services: others }, 'see skein status')]
 }
 
 async function explain({ tasks }: ServiceReads, { id }: Service, call: Call): Promise<string | undefined> {

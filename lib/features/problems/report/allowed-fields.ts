@@ -13,7 +13,7 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 
-export const allowed = {
+export const allowedFields = {
   status: (status: Status) => ({
     ...pick(status, 'cluster', 'name', 'role', 'term', 'leaderName', 'commitIndex', 'appliedIndex', 'stale', 'level'),
     quorum: pick(status.quorum, 'voters', 'reachable', 'mayLose'),

@@ -9,7 +9,7 @@ import { headOf } from '../../../protocol/contract/call-options.js'
 import type { BugReport, BugReportOptions, PeerReport } from '../../../protocol/contract/insight/bug-report.js'
 import type { ClusterEvent } from '../../../protocol/contract/insight/events.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
-import { allowed } from './allowed-fields.js'
+import { allowedFields } from './allowed-fields.js'
 import { processInfo } from './process-info.js'
 
 /** These keep the file small enough to attach. */
@@ -42,13 +42,13 @@ export async function collectBugReport(deps: ClientDeps, o: BugReportOptions | u
   ])
   const sections = {
     client: processInfo(),
-    status: status && allowed.status(status),
-    doctor: diagnosis?.findings.map(allowed.finding),
-    problems: problems.map(allowed.problem),
-    nodes: gaps.limit('nodes', nodes.toSorted(byInterest)).map(allowed.node),
-    services: gaps.limit('services', services.toSorted(newestFirst)).map(allowed.service),
-    tasks: gaps.limit('tasks', tasks.toSorted(newestFirst)).map(allowed.task),
-    events: gaps.limit('events', events.toReversed()).map(allowed.event),
+    status: status && allowedFields.status(status),
+    doctor: diagnosis?.findings.map(allowedFields.finding),
+    problems: problems.map(allowedFields.problem),
+    nodes: gaps.limit('nodes', nodes.toSorted(byInterest)).map(allowedFields.node),
+    services: gaps.limit('services', services.toSorted(newestFirst)).map(allowedFields.service),
+    tasks: gaps.limit('tasks', tasks.toSorted(newestFirst)).map(allowedFields.task),
+    events: gaps.limit('events', events.toReversed()).map(allowedFields.event),
     peers: [first, ...peers].filter((peer) => peer !== undefined),
   }
   return {

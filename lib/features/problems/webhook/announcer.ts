@@ -3,36 +3,36 @@
 import type { Clock } from '../../../base/clock.js'
 import type { Notice } from '../../../model/problem.js'
 import type { Problem } from '../../../protocol/contract/insight/problems.js'
-import { type Change, Episodes, noticeOf } from './episodes.js'
+import { type EpisodeChange, noticeOf, ProblemEpisodes } from './episodes.js'
 
 /** Where the problems are recorded whose end the receiver is owed. */
-export interface NoticeBook {
+export interface NoticeStore {
   notices(): readonly Notice[]
   record(began: readonly Notice[], ended: readonly string[]): Promise<unknown>
 }
 
 export interface AnnouncerDeps {
   readonly clock: Clock
-  readonly book: NoticeBook
+  readonly noticeStore: NoticeStore
   /** Resolves with whether the receiver has taken the message. Never rejects. */
-  send(changes: readonly Change[]): Promise<boolean>
+  send(changes: readonly EpisodeChange[]): Promise<boolean>
 }
 
 /** The pause after a message. It doubles with each failure in a row. Slack takes one message a second. */
 const pauseMs = { first: 2_000, max: 60_000 } as const
 
-export class Announcer {
+export class WebhookAnnouncer {
   readonly #deps: AnnouncerDeps
-  readonly #episodes: Episodes
+  readonly #episodes: ProblemEpisodes
   /** Delivered, and not on record yet. Only the record is tried again, so that the receiver gets no repeat. */
-  #unrecorded: readonly Change[] = []
+  #unrecorded: readonly EpisodeChange[] = []
   #work: Promise<void> | undefined
   #failures = 0
   #nextAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: AnnouncerDeps) {
     this.#deps = deps
-    this.#episodes = new Episodes(deps.clock.now())
+    this.#episodes = new ProblemEpisodes(deps.clock.now())
   }
 
   /** Resolves when no delivery is under way. */
@@ -40,12 +40,12 @@ export class Announcer {
     return this.#work ?? Promise.resolve()
   }
 
-  /** Returns at once, however slow the receiver is. The parameters are those of `Episodes.observe` and `Episodes.due`. */
+  /** Returns at once, however slow the receiver is. The parameters are those of `ProblemEpisodes.observe` and `ProblemEpisodes.due`. */
   step(listed: readonly Problem[], present: ReadonlySet<string>, reasons?: ReadonlyMap<string, string>): void {
-    const { clock, book } = this.#deps
-    this.#episodes.observe(listed, present, book.notices(), clock.now())
+    const { clock, noticeStore } = this.#deps
+    this.#episodes.observe(listed, present, noticeStore.notices(), clock.now())
     if (this.#work !== undefined || clock.now() < this.#nextAtMs) return
-    const changes = this.#episodes.due(book.notices(), reasons)
+    const changes = this.#episodes.due(noticeStore.notices(), reasons)
     if (changes.length === 0 && this.#unrecorded.length === 0) return
     this.#work = this.#deliver(changes).then((isDone) => {
       this.#failures = isDone ? 0 : this.#failures + 1
@@ -59,7 +59,7 @@ export class Announcer {
     this.#nextAtMs = Number.NEGATIVE_INFINITY
   }
 
-  async #deliver(changes: readonly Change[]): Promise<boolean> {
+  async #deliver(changes: readonly EpisodeChange[]): Promise<boolean> {
     if (this.#unrecorded.length === 0) {
       if (!(await this.#deps.send(changes))) return false
       this.#unrecorded = changes
@@ -67,7 +67,7 @@ export class Announcer {
     const began = this.#unrecorded.flatMap((change) => (change.type === 'began' ? noticeOf(change.problem) : []))
     const ended = this.#unrecorded.flatMap((change) => (change.type === 'ended' ? change.notice.id : []))
     try {
-      await this.#deps.book.record(began, ended)
+      await this.#deps.noticeStore.record(began, ended)
     } catch {
       // The leader has lost its majority, or the disk is full. The next step tries again.
       return false

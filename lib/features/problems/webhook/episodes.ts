@@ -8,7 +8,7 @@
 import type { Notice } from '../../../model/problem.js'
 import type { Problem } from '../../../protocol/contract/insight/problems.js'
 
-export const times = {
+export const episodeTimes = {
   /** Longer than a restart of a task or an election, which need nobody's attention. */
   beginMs: 10_000,
   holdMs: 10_000,
@@ -25,7 +25,7 @@ export const times = {
 export const episodesMax = 2_000
 const changesMax = 50
 
-export type Change =
+export type EpisodeChange =
   | { readonly type: 'began'; readonly problem: Problem }
   | { readonly type: 'ended'; readonly notice: Notice; readonly absentForMs: number; readonly reason?: string | undefined }
 
@@ -38,7 +38,7 @@ interface Episode {
   lastSeenMs: number
 }
 
-export class Episodes {
+export class ProblemEpisodes {
   readonly #open = new Map<string, Episode>()
   /** The problems that have ended lately, with the hold time of their next episode. */
   readonly #ended = new Map<string, { readonly atMs: number; readonly holdMs: number }>()
@@ -46,7 +46,7 @@ export class Episodes {
   #checkedAtMs: number
 
   constructor(nowMs: number) {
-    this.#warmAtMs = nowMs + times.warmUpMs
+    this.#warmAtMs = nowMs + episodeTimes.warmUpMs
     this.#checkedAtMs = nowMs
   }
 
@@ -71,10 +71,11 @@ export class Episodes {
     }
     for (const [id, episode] of this.#open) {
       if (present.has(id)) episode.lastSeenMs = nowMs
-      const retentionMs = episode.presentMs >= times.beginMs ? times.undeliveredMs : times.holdMs
+      const retentionMs = episode.presentMs >= episodeTimes.beginMs ? episodeTimes.undeliveredMs : episodeTimes.holdMs
       if (!noticed.has(id) && nowMs - episode.lastSeenMs >= retentionMs) this.#open.delete(id)
     }
-    for (const [id, { atMs }] of this.#ended) if (nowMs - atMs > times.stableMs && !this.#open.has(id)) this.#ended.delete(id)
+    for (const [id, { atMs }] of this.#ended)
+      if (nowMs - atMs > episodeTimes.stableMs && !this.#open.has(id)) this.#ended.delete(id)
     this.#checkedAtMs = nowMs
   }
 
@@ -82,35 +83,36 @@ export class Episodes {
    * What the next message should say. It stays due until `notices` shows its delivery.
    * @param reasons By id, why problems were closed without evidence of recovery.
    */
-  due(notices: readonly Notice[], reasons?: ReadonlyMap<string, string>): readonly Change[] {
+  due(notices: readonly Notice[], reasons?: ReadonlyMap<string, string>): readonly EpisodeChange[] {
     const nowMs = this.#checkedAtMs
     const sentAs = new Map(notices.map(({ id, severity }) => [id, severity]))
-    const began = [...this.#open].flatMap(([id, { problem, presentMs, criticalMs = 0 }]): Change[] => {
+    const began = [...this.#open].flatMap(([id, { problem, presentMs, criticalMs = 0 }]): EpisodeChange[] => {
       // A receiver may wake somebody only for critical problems, so a warning that turns critical begins again.
       const unsentMs = !sentAs.has(id) ? presentMs : sentAs.get(id) === 'critical' ? 0 : criticalMs
-      return problem !== undefined && unsentMs >= times.beginMs ? [{ type: 'began', problem }] : []
+      return problem !== undefined && unsentMs >= episodeTimes.beginMs ? [{ type: 'began', problem }] : []
     })
-    const ended = notices.flatMap((notice): Change[] => {
+    const ended = notices.flatMap((notice): EpisodeChange[] => {
       const absentForMs = nowMs - (this.#open.get(notice.id)?.lastSeenMs ?? nowMs)
       return nowMs >= this.#warmAtMs && absentForMs >= this.#holdMs(notice.id)
         ? [{ type: 'ended', notice, absentForMs, reason: reasons?.get(notice.id) }]
         : []
     })
-    const isCritical = (change: Change): number => Number(change.type === 'began' && change.problem.severity === 'critical')
+    const isCritical = (change: EpisodeChange): number =>
+      Number(change.type === 'began' && change.problem.severity === 'critical')
     return [...began.sort((a, b) => isCritical(b) - isCritical(a)), ...ended].slice(0, changesMax)
   }
 
   /** Call once the ends of these problems are on record. */
   close(ids: readonly string[]): void {
     for (const id of ids) {
-      const holdMs = Math.min(2 * this.#holdMs(id), times.holdMsMax)
+      const holdMs = Math.min(2 * this.#holdMs(id), episodeTimes.holdMsMax)
       this.#open.delete(id)
       if (this.#ended.size < episodesMax || this.#ended.has(id)) this.#ended.set(id, { atMs: this.#checkedAtMs, holdMs })
     }
   }
 
   #holdMs(id: string): number {
-    return this.#ended.get(id)?.holdMs ?? times.holdMs
+    return this.#ended.get(id)?.holdMs ?? episodeTimes.holdMs
   }
 }
 

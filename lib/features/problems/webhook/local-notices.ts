@@ -2,11 +2,11 @@
 
 import { makeKey, type Storage } from '../../../base/storage/index.js'
 import type { Notice } from '../../../model/problem.js'
-import type { NoticeBook } from './announcer.js'
+import type { NoticeStore } from './announcer.js'
 
 const key = makeKey('webhook', 'quorum')
 
-export class LocalNotices implements NoticeBook {
+export class LocalNotices implements NoticeStore {
   readonly #storage: Storage
   readonly #receiver: string
   #notices: readonly Notice[] = []
@@ -18,13 +18,13 @@ export class LocalNotices implements NoticeBook {
 
   /** A record that cannot be read, or that is for another receiver, counts as none. */
   static async open(storage: Storage, receiver: string): Promise<LocalNotices> {
-    const book = new LocalNotices(storage, receiver)
+    const noticeStore = new LocalNotices(storage, receiver)
     const stored = await storage
       .get(key)
       .then((bytes) => bytes && (JSON.parse(Buffer.from(bytes).toString()) as { receiver: string; notices: Notice[] }))
       .catch(() => undefined)
-    if (stored?.receiver === receiver) book.#notices = stored.notices
-    return book
+    if (stored?.receiver === receiver) noticeStore.#notices = stored.notices
+    return noticeStore
   }
 
   notices(): readonly Notice[] {

@@ -1,10 +1,10 @@
 /** The body that the webhook receives. Slack, Mattermost and Google Chat show its `text`; programs read `events`. Pure. */
 
-import { visible } from '../../../base/text/visible.js'
-import { shortened } from '../list.js'
-import type { Change } from './episodes.js'
+import { escapeControls } from '../../../base/text/escape-controls.js'
+import { truncateText } from '../list.js'
+import type { EpisodeChange } from './episodes.js'
 
-export interface Sender {
+export interface WebhookSender {
   /** The cluster's id. */
   readonly cluster: string
   /** The name of the manager that sends. */
@@ -16,7 +16,7 @@ export interface Sender {
 const linesMax = 10
 const lineCharsMax = 380
 
-export function messageOfChanges(changes: readonly Change[], sender: Sender): string {
+export function messageOfChanges(changes: readonly EpisodeChange[], sender: WebhookSender): string {
   const more = changes.length > linesMax ? [`and ${changes.length - linesMax} more; see skein status`] : []
   const lines = [...changes.slice(0, linesMax).map(lineOf), ...more]
   return bodyOf(
@@ -26,26 +26,26 @@ export function messageOfChanges(changes: readonly Change[], sender: Sender): st
   )
 }
 
-export function testMessage(sender: Sender): string {
+export function testMessage(sender: WebhookSender): string {
   return bodyOf(['This is a test. Problems of this cluster will be reported here.'], [{ type: 'test' }], sender)
 }
 
-function bodyOf(lines: readonly string[], events: readonly object[], { cluster, manager, wallMs }: Sender): string {
+function bodyOf(lines: readonly string[], events: readonly object[], { cluster, manager, wallMs }: WebhookSender): string {
   const text = [...lines, `(skein cluster ${cluster}, from ${manager})`].map(plain).join('\n')
   return JSON.stringify({ text, cluster, manager, sentAt: new Date(wallMs), events })
 }
 
-function lineOf(change: Change): string {
+function lineOf(change: EpisodeChange): string {
   if (change.type === 'ended')
     return change.reason === undefined
       ? `✅ Ended: ${change.notice.title}`
       : `⚪ Closed: ${change.notice.title} (${change.reason})`
   const { severity, title, detail, remedy } = change.problem
   const head = `${severity === 'critical' ? '🔴 Critical' : '🟡 Warning'}: ${title}${detail && `: ${detail}`}`
-  return `${shortened(head, lineCharsMax - Math.min(remedy.length, lineCharsMax / 2))} → ${shortened(remedy, lineCharsMax / 2)}`
+  return `${truncateText(head, lineCharsMax - Math.min(remedy.length, lineCharsMax / 2))} → ${truncateText(remedy, lineCharsMax / 2)}`
 }
 
-function eventOf(change: Change, { wallMs }: Sender): object {
+function eventOf(change: EpisodeChange, { wallMs }: WebhookSender): object {
   if (change.type === 'began') return change
   const { sinceMs, ...problem } = change.notice
   return {
@@ -58,7 +58,7 @@ function eventOf(change: Change, { wallMs }: Sender): object {
 
 /** A task's output must not become a line of their own, a disguised link, or a mention of a whole channel. */
 function plain(line: string): string {
-  return visible(line)
+  return escapeControls(line)
     .replaceAll('&', '&amp;')
     .replaceAll('<', '&lt;')
     .replaceAll('>', '&gt;')

@@ -13,7 +13,7 @@ export const webhookTimeoutMs = 5_000
  * Resolves with the reason of a failure, which holds no part of the URL. Never rejects.
  * Redirects are not followed, and the response's body is not read.
  */
-export async function post(
+export async function postWebhook(
   { url, secret }: WebhookSpec,
   body: string,
   clock: Clock,

@@ -10,11 +10,11 @@ import type { AlarmState, WebhookSpec } from '../../../protocol/contract/insight
 import type { Store } from '../../../protocol/store/store.js'
 import type { ProblemCollector } from '../collector.js'
 import { listFor } from '../list.js'
-import { Announcer, type NoticeBook } from './announcer.js'
-import { type Change, times } from './episodes.js'
+import { type NoticeStore, WebhookAnnouncer } from './announcer.js'
+import { type EpisodeChange, episodeTimes } from './episodes.js'
 import { LocalNotices } from './local-notices.js'
-import { messageOfChanges, type Sender, testMessage } from './message.js'
-import { post } from './post.js'
+import { messageOfChanges, testMessage, type WebhookSender } from './message.js'
+import { postWebhook } from './post.js'
 
 export interface ReporterDeps {
   readonly clock: Clock
@@ -25,7 +25,7 @@ export interface ReporterDeps {
   readonly stopping: AbortSignal
   /** Aborts when this manager's leadership ends. Undefined unless it leads. */
   term(): AbortSignal | undefined
-  sender(): Sender
+  sender(): WebhookSender
   spec(): WebhookSpec | undefined
   /** The responses of the other managers that can be reached, by node id. Never rejects. */
   alarmsOfOthers(): Promise<ReadonlyMap<string, AlarmState>>
@@ -35,24 +35,24 @@ export interface ReporterDeps {
 
 const everything = { seesCluster: true }
 
-export class Reporter {
+export class WebhookReporter {
   readonly receiver: string
   readonly #deps: ReporterDeps
   readonly #localNotices: LocalNotices
-  readonly #alarm: Announcer
+  readonly #alarm: WebhookAnnouncer
   /** The end of an outage whose sender is not among the managers that respond. */
   #unclaimedAtMs: number | undefined
-  #leading: { readonly term: AbortSignal; readonly announcer: Announcer } | undefined
+  #leading: { readonly term: AbortSignal; readonly announcer: WebhookAnnouncer } | undefined
 
-  private constructor(deps: ReporterDeps, receiver: string, book: LocalNotices) {
+  private constructor(deps: ReporterDeps, receiver: string, noticeStore: LocalNotices) {
     this.#deps = deps
     this.receiver = receiver
-    this.#localNotices = book
-    this.#alarm = this.#announcer(book)
+    this.#localNotices = noticeStore
+    this.#alarm = this.#announcer(noticeStore)
   }
 
-  static async open(deps: ReporterDeps, receiver: string): Promise<Reporter> {
-    return new Reporter(deps, receiver, await LocalNotices.open(deps.storage, receiver))
+  static async open(deps: ReporterDeps, receiver: string): Promise<WebhookReporter> {
+    return new WebhookReporter(deps, receiver, await LocalNotices.open(deps.storage, receiver))
   }
 
   get hasRaisedAlarm(): boolean {
@@ -74,7 +74,7 @@ export class Reporter {
     this.#alarm.step([], new Set())
     if (term === undefined) return
     const isNewTerm = this.#leading?.term !== term
-    if (this.#leading?.term !== term) this.#leading = { term, announcer: this.#announcer(this.#storeBook(term)) }
+    if (this.#leading?.term !== term) this.#leading = { term, announcer: this.#announcer(this.#replicatedNotices(term)) }
     const all = collector.collect().filter(({ id }) => id !== 'webhook')
     const listed = listFor(all, everything)
     const [present, reasons] = [new Set(collector.seenIds()), new Map<string, string>()]
@@ -101,11 +101,11 @@ export class Reporter {
   async #adoptAlarm(isNewTerm: boolean): Promise<void> {
     const { clock, collector, alarmsOfOthers } = this.#deps
     if (isNewTerm) {
-      const mayBeOwed = clock.now() - collector.regainedAtMs < times.holdMs && collector.lacksVoter && !this.hasRaisedAlarm
+      const mayBeOwed = clock.now() - collector.regainedAtMs < episodeTimes.holdMs && collector.lacksVoter && !this.hasRaisedAlarm
       const isUnclaimed = mayBeOwed && ![...(await alarmsOfOthers()).values()].includes('raised')
       this.#unclaimedAtMs = isUnclaimed ? clock.now() : undefined
     }
-    if (this.#unclaimedAtMs === undefined || clock.now() - this.#unclaimedAtMs < times.warmUpMs) return
+    if (this.#unclaimedAtMs === undefined || clock.now() - this.#unclaimedAtMs < episodeTimes.warmUpMs) return
     const sinceMs = clock.wallMs() - (clock.now() - this.#unclaimedAtMs)
     this.#unclaimedAtMs = undefined
     if (collector.lacksVoter)
@@ -120,13 +120,14 @@ export class Reporter {
     return !others.some(([node, state]) => state === 'led' || state === 'raised' || (state === 'ready' && node < this.#deps.node))
   }
 
-  #announcer(book: NoticeBook): Announcer {
+  #announcer(noticeStore: NoticeStore): WebhookAnnouncer {
     const { clock, sender } = this.#deps
-    const send = async (changes: readonly Change[]) => (await this.#post(messageOfChanges(changes, sender()))) === undefined
-    return new Announcer({ clock, book, send })
+    const send = async (changes: readonly EpisodeChange[]) =>
+      (await this.#post(messageOfChanges(changes, sender()))) === undefined
+    return new WebhookAnnouncer({ clock, noticeStore, send })
   }
 
-  #storeBook(signal: AbortSignal): NoticeBook {
+  #replicatedNotices(signal: AbortSignal): NoticeStore {
     const [{ store }, { receiver }] = [this.#deps, this]
     return {
       notices: () => [...store.view().notices()],
@@ -137,7 +138,7 @@ export class Reporter {
   async #post(body: string): Promise<string | undefined> {
     const { clock, stopping, spec, sent } = this.#deps
     const target = spec()
-    const failure = target === undefined ? 'the stored URL cannot be read' : await post(target, body, clock, stopping)
+    const failure = target === undefined ? 'the stored URL cannot be read' : await postWebhook(target, body, clock, stopping)
     if (!stopping.aborted) sent(failure)
     return failure
   }

@@ -1,7 +1,7 @@
 /** Sends the updates of a session's running attempts. The last update of an attempt travels with its end instead. */
 import { makeId } from '../../../base/ids.js'
 import type { HolderDeps } from '../../coordination/deps.js'
-import { fitting } from '../batch.js'
+import { countFitting } from '../batch.js'
 import type { AttemptActivity } from './attempt-activity.js'
 
 type SenderDeps = Pick<HolderDeps, 'caller' | 'clock' | 'random'> & { readonly queue: string }
@@ -44,7 +44,7 @@ export class ActivitySender {
       .filter(({ hasUpdates }) => hasUpdates)
       .map((activity) => ({ activity, ...activity.unconfirmed() }))
     if (updates.length === 0 && ++this.#ticks < idleTicks) return
-    const [{ caller, random, queue }, batch] = [this.#deps, updates.slice(0, fitting(updates))]
+    const [{ caller, random, queue }, batch] = [this.#deps, updates.slice(0, countFitting(updates))]
     for (const { activity } of batch) if (this.#running.delete(activity)) this.#running.add(activity)
     this.#ticks = 0
     this.#isSending = true

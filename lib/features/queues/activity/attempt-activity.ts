@@ -1,9 +1,9 @@
 /** The progress and the log lines of one attempt that the leader has not confirmed yet. Pure. */
 import { inspect } from 'node:util'
-import { type DataFault, packData } from '../../../base/wire/app-data.js'
+import { type InvalidData, packData } from '../../../base/wire/app-data.js'
 import { LogTail, lineOverheadBytes, logBytesMax, progressBytesMax } from '../../../model/apps/job-activity.js'
 import type { ActivityUpdate } from '../../../protocol/contract/apps/queues.js'
-import type { Weight } from '../input.js'
+import type { RequestWeight } from '../input.js'
 
 const cutMark = '…'
 /** A character that is cut in two becomes one of three bytes. */
@@ -28,7 +28,7 @@ export class AttemptActivity {
   }
 
   /** Returns why the value is refused. */
-  setProgress(value: unknown): DataFault | undefined {
+  setProgress(value: unknown): InvalidData | undefined {
     const packed = packData(value, 'progress', progressBytesMax)
     if ('message' in packed) return packed
     this.#progress = packed
@@ -44,7 +44,7 @@ export class AttemptActivity {
   }
 
   /** All that is not confirmed, so that no update depends on an earlier one. */
-  unconfirmed(): Weight & { readonly update: ActivityUpdate } {
+  unconfirmed(): RequestWeight & { readonly update: ActivityUpdate } {
     const [id, turn, { lines, sizeBytes }] = [this.#id, this.#turn, this.#unconfirmed]
     const progress = this.#updates > this.#confirmedUpdates ? this.#progress : undefined
     const update = { id, turn, ...(progress && { progress }), updates: this.#updates, lines: [...lines], logged: this.#logged }

@@ -8,7 +8,7 @@ import type { LabelledBacklog } from '../../../model/apps/backlog-pages.js'
 import { namespaceOfKey } from '../../../model/apps/lease.js'
 import { Backlog } from '../../../model/apps/topic-backlog.js'
 import type { EventPage, EventPosition } from '../../../protocol/contract/apps/queues.js'
-import { Feed } from '../leader/feed.js'
+import { WakeFeed } from '../leader/feed.js'
 
 export interface RecordedEvent {
   readonly queue: string
@@ -49,7 +49,7 @@ interface Recording {
 }
 
 interface Reader {
-  readonly feed: Feed
+  readonly feed: WakeFeed
   /** The number of the last event that it has been sent. Undefined while it has all events of its queue. */
   after: number | undefined
 }
@@ -71,7 +71,7 @@ export class EventFeeds {
     return this.#channels.size > 0 && this.#channels.get(this.#ownerOf(queue))?.recordings.has(queue) === true
   }
 
-  feeds(): readonly Feed[] {
+  feeds(): readonly WakeFeed[] {
     return this.#recordings().flatMap(({ readers }) => [...readers].map(({ feed }) => feed))
   }
 
@@ -81,7 +81,7 @@ export class EventFeeds {
     const channel: Channel = this.#channels.get(owner) ?? { owner, backlog: new Backlog(), recordings: new Map() }
     const recording = channel.recordings.get(queue) ?? this.#newRecording(queue)
     const isResumed = from?.recording === recording.id
-    const reader: Reader = { feed: new Feed(), after: isResumed && from.index < recording.last ? from.index : undefined }
+    const reader: Reader = { feed: new WakeFeed(), after: isResumed && from.index < recording.last ? from.index : undefined }
     this.#channels.set(owner, channel)
     channel.recordings.set(queue, recording)
     recording.cancelExpiry?.()

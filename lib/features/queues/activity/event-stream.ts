@@ -2,17 +2,17 @@
 import { whenAborted } from '../../../base/async/abort.js'
 import type { EventPage, EventPosition } from '../../../protocol/contract/apps/queues.js'
 import type { SubscribeOptions, Subscription } from '../../../protocol/contract/apps/topics.js'
-import { follow } from '../../coordination/follow.js'
-import type { Holder } from '../../coordination/holder.js'
+import { followStream } from '../../coordination/follow.js'
+import type { LeaseProvider } from '../../coordination/lease-provider.js'
 import { Mailbox } from '../../topics/mailbox.js'
 
 /** Every event counts as lying after the start of every mailbox. */
 const start = { term: 0, index: 0 }
 const relayed = { topic: '', sender: '', serial: 0, index: 1 }
 
-const streams = new WeakMap<Holder, Map<string, EventStream>>()
+const streams = new WeakMap<LeaseProvider, Map<string, EventStream>>()
 
-export function subscribeToEvents(holder: Holder, queue: string, options: SubscribeOptions): Subscription {
+export function subscribeToEvents(holder: LeaseProvider, queue: string, options: SubscribeOptions): Subscription {
   const ofHolder = streams.get(holder) ?? new Map<string, EventStream>()
   const stream = ofHolder.get(queue) ?? new EventStream(holder, queue, () => ofHolder.delete(queue))
   streams.set(holder, ofHolder.set(queue, stream))
@@ -20,7 +20,7 @@ export function subscribeToEvents(holder: Holder, queue: string, options: Subscr
 }
 
 class EventStream {
-  readonly #holder: Holder
+  readonly #holder: LeaseProvider
   readonly #queue: string
   readonly #ended: () => void
   readonly #mailboxes = new Set<Mailbox>()
@@ -28,7 +28,7 @@ class EventStream {
   #state: 'new' | 'opening' | 'open' = 'new'
   #position: EventPosition | undefined
 
-  constructor(holder: Holder, queue: string, ended: () => void) {
+  constructor(holder: LeaseProvider, queue: string, ended: () => void) {
     this.#holder = holder
     this.#queue = queue
     this.#ended = ended
@@ -63,7 +63,7 @@ class EventStream {
         signal,
       )
     }
-    await follow(deps, this.#over.signal, open, (page) => this.#take(page)).catch(close)
+    await followStream(deps, this.#over.signal, open, (page) => this.#take(page)).catch(close)
     unlisten()
   }
 

@@ -2,7 +2,7 @@ import { whenAborted } from '../../../base/async/abort.js'
 import { deferred } from '../../../base/async/deferred.js'
 
 /** The leader's end of a stream that sends an item whenever it is poked. Pokes that the reader has not caught up with merge. */
-export class Feed {
+export class WakeFeed {
   #isPoked = false
   #isOver = false
   #wake: (() => void) | undefined

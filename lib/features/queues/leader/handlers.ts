@@ -17,7 +17,7 @@ import { namespacesSeen } from '../../../protocol/store/resources/namespace/quer
 import { emptyQueue } from '../../../protocol/store/resources/queue/moves.js'
 import { hasJobControl, jobAsOf } from '../../../protocol/store/resources/queue/queries.js'
 import { responsesOf, transactionOps } from '../../kv/handlers.js'
-import type { Handover } from '../../topics/handover.js'
+import type { BacklogHandover } from '../../topics/handover.js'
 import type { JobActivity } from '../activity/job-activity.js'
 import { pageOfJobs, presentFullJob, presentQueue, takenJob, takenJobOfLevel5 } from './present.js'
 import type { QueueController } from './queue-controller.js'
@@ -25,7 +25,7 @@ import type { QueueController } from './queue-controller.js'
 export interface QueueDeps extends Pick<ControlDeps, 'clock' | 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   queueController(): QueueController
-  readonly handover: Pick<Handover<JobActivity>, 'ready' | 'page'>
+  readonly handover: Pick<BacklogHandover<JobActivity>, 'ready' | 'page'>
   status(): { readonly term: number }
 }
 
@@ -40,13 +40,13 @@ const opsOnUnstartedJobs = new Set<QueueOp['op']>(['queue.purge', 'queue.cancel'
 export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMethods> {
   const { store } = deps
   const submit = (op: QueueOp, context: CallContext) => {
-    if (opsOnUnstartedJobs.has(op.op)) controller()?.followers.earlyTakes.withdrawFrom(keyIn(context.namespace, op.queue))
+    if (opsOnUnstartedJobs.has(op.op)) controller()?.workers.prefetcher.withdrawFrom(keyIn(context.namespace, op.queue))
     return store.submit([{ ...op, ...inNamespace(context.namespace) }], submissionOf(context))
   }
   const indexOf = (queue: string, { namespace }: CallContext) => store.view().queues.index(keyIn(namespace, queue))
   const controller = () => (deps.leading() ? deps.queueController() : undefined)
   const present = (record: QueueRecord) =>
-    presentQueue(record, store.view(), store.time.peek(), controller()?.followers.workersOf(nameKey(record)) ?? 0)
+    presentQueue(record, store.view(), store.time.peek(), controller()?.workers.workersOf(nameKey(record)) ?? 0)
 
   const add = async (queue: string, { requestId, ...entry }: Params<'queues.add'>['entries'][number], context: CallContext) => {
     // Each entry is a request of its own, and its retry may arrive in another batch.
@@ -78,8 +78,7 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
   ): Promise<number> => {
     if (op.ids !== undefined) return (await submit(op, context)).result ?? 0
     await deps.linearizable(deps.leaderWaitMs)
-    const uncollected =
-      op.op === 'queue.purge' ? controller()?.followers.earlyTakes.countIn(keyIn(context.namespace, op.queue)) : 0
+    const uncollected = op.op === 'queue.purge' ? controller()?.workers.prefetcher.countIn(keyIn(context.namespace, op.queue)) : 0
     let left = states.reduce((sum, state) => sum + indexOf(op.queue, context).count(state), uncollected ?? 0)
     for (let step = 0, total = 0; ; step++) {
       const own = { ...context, requestId: `${context.requestId}.${step}`, audit: step === 0 ? context.audit : undefined }
@@ -98,7 +97,7 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     'queues.add': async ({ queue, entries }, { signal: _, ...context }) => {
       const added = Promise.allSettled(entries.map((entry) => add(queue, entry, context)))
       if (entries.some(({ jobs }) => jobs.some(([, , delayMs, , group]) => delayMs === 0 && group === '')))
-        controller()?.followers.proposed(keyIn(context.namespace, queue))
+        controller()?.workers.proposed(keyIn(context.namespace, queue))
       return responsesOf('queues.add', await added, context)
     },
     'queues.exchange': async ({ worker, notes, nextTurn, ...exchange }, context) => {
@@ -108,7 +107,7 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       const isOnlyTake = nextTurn !== undefined && ends.length === 0
       const requestId = isOnlyTake ? requestIdIn(store.view(), namespace, turn) : context.requestId
       const isRepeated = store.view().outcomeOf(requestId) !== undefined
-      const arrived = controller()?.followers.arrived(worker, { namespace, queue, lease, turn, mayBlock }, isRepeated)
+      const arrived = controller()?.workers.arrived(worker, { namespace, queue, lease, turn, mayBlock }, isRepeated)
       const isApplied = isOnlyTake && arrived?.early !== undefined && (await arrived.early)
       if (!isApplied) await submit({ op: 'queue.exchange', ...exchange }, { ...context, requestId })
       const jobs = store.view().queues.takenIn(lease, turn)

@@ -1,7 +1,13 @@
 /** Finds the queues that have dead jobs, hung or blocking handlers, schedules that add no jobs, or jobs that no worker takes. Pure. */
 
-import { counted, type Found, type ProblemContext } from '../../../control/manager/problem-context.js'
-import { closed, headOf, type ProblemOutcome, recovered, unknown } from '../../../control/manager/problem-outcome.js'
+import { type FoundProblem, type ProblemContext, pluralize } from '../../../control/manager/problem-context.js'
+import {
+  closedBecause,
+  headOf,
+  type ProblemOutcome,
+  recovered,
+  unknownBecause,
+} from '../../../control/manager/problem-outcome.js'
 import { nameKey } from '../../../model/apps/lease.js'
 import { isFinished, type QueueRecord } from '../../../model/apps/queue.js'
 import { autoscaleDefaults } from '../../../model/spec/autoscale.js'
@@ -16,38 +22,38 @@ const skippingMs = 30_000
 
 export const queueProblems = { finders: [findQueues], endings: { queue: endOfQueue } }
 
-export function* findQueues(context: ProblemContext): Generator<Found> {
+export function* findQueues(context: ProblemContext): Generator<FoundProblem> {
   for (const queue of context.view.queues.all())
     yield* [ofDeadJobs, ofHungHandlers, ofBlockedWorker, ofDelayedSchedules, ofSkippingSchedules, ofNoWorker].flatMap(
       (find) => find(context, queue) ?? [],
     )
 }
 
-function ofDeadJobs({ view }: ProblemContext, queue: QueueRecord): Found | undefined {
+function ofDeadJobs({ view }: ProblemContext, queue: QueueRecord): FoundProblem | undefined {
   const index = view.queues.index(nameKey(queue))
   const [oldest, name] = [index.first('dead'), asArgument(queue)]
   if (oldest === undefined) return undefined
   // A viewer reads the problems, but may not read jobs. So the entry quotes neither an id nor an error.
   return {
-    ...about(queue, 'dead', `has ${counted(index.count('dead'), 'dead job')}`),
+    ...about(queue, 'dead', `has ${pluralize(index.count('dead'), 'dead job')}`),
     detail: 'a dead job has used up its attempts, or kept losing its worker',
     remedy: `skein queue jobs ${name} --state dead shows the errors; then run skein queue retry ${name}, or skein queue purge ${name} --state dead`,
     sinceMs: oldest.atMs,
   }
 }
 
-function ofHungHandlers({ view, nowMs }: ProblemContext, queue: QueueRecord): Found | undefined {
+function ofHungHandlers({ view, nowMs }: ProblemContext, queue: QueueRecord): FoundProblem | undefined {
   const [{ revoked }, name] = [view.queues.index(nameKey(queue)), asArgument(queue)]
   const hung = [...revoked].filter(({ hold }) => nowMs - (hold?.revokedAtMs ?? nowMs) >= hungMs)
   if (hung.length === 0) return undefined
   return {
-    ...about(queue, 'hung', `still runs ${counted(hung.length, 'cancelled or replaced job')}`),
+    ...about(queue, 'hung', `still runs ${pluralize(hung.length, 'cancelled or replaced job')}`),
     detail: 'a handler ignores its signal, and its group and its replacement wait for it',
     remedy: `skein queue jobs ${name} --state active shows the node; restart that worker, or run skein queue cancel ${name} ID --force`,
   }
 }
 
-function ofBlockedWorker({ hasBlockedWorker }: ProblemContext, queue: QueueRecord): Found | undefined {
+function ofBlockedWorker({ hasBlockedWorker }: ProblemContext, queue: QueueRecord): FoundProblem | undefined {
   if (!hasBlockedWorker(nameKey(queue))) return undefined
   return {
     ...about(queue, 'blocked', 'has a worker that blocks its event loop'),
@@ -56,11 +62,11 @@ function ofBlockedWorker({ hasBlockedWorker }: ProblemContext, queue: QueueRecor
   }
 }
 
-function ofDelayedSchedules({ view }: ProblemContext, queue: QueueRecord): Found | undefined {
+function ofDelayedSchedules({ view }: ProblemContext, queue: QueueRecord): FoundProblem | undefined {
   const delayed = view.queues.schedules.delayedOf(nameKey(queue))
   const [first] = delayed ?? []
   if (delayed === undefined || first === undefined) return undefined
-  const found = about(queue, 'schedules', `cannot add the jobs of ${counted(delayed.size, 'schedule')}`)
+  const found = about(queue, 'schedules', `cannot add the jobs of ${pluralize(delayed.size, 'schedule')}`)
   if (first.delay?.reason === 'timezone')
     return {
       ...found,
@@ -75,7 +81,7 @@ function ofDelayedSchedules({ view }: ProblemContext, queue: QueueRecord): Found
   }
 }
 
-function ofSkippingSchedules({ view, nowMs }: ProblemContext, queue: QueueRecord): Found | undefined {
+function ofSkippingSchedules({ view, nowMs }: ProblemContext, queue: QueueRecord): FoundProblem | undefined {
   if (queue.isPaused) return undefined
   const [key, name] = [nameKey(queue), asArgument(queue)]
   const skipping = [...view.queues.schedules.skippingOf(key)].filter(({ lastJob = '' }) => {
@@ -84,13 +90,13 @@ function ofSkippingSchedules({ view, nowMs }: ProblemContext, queue: QueueRecord
   })
   if (skipping.length === 0) return undefined
   return {
-    ...about(queue, 'skips', `keeps skipping the jobs of ${counted(skipping.length, 'schedule')}`),
+    ...about(queue, 'skips', `keeps skipping the jobs of ${pluralize(skipping.length, 'schedule')}`),
     detail: 'a schedule adds no job until its previous job has finished',
     remedy: `skein queue jobs ${name} shows the unfinished jobs; if one hangs, run skein queue cancel ${name} ID --force, and set job.timeoutMs in its schedule`,
   }
 }
 
-function ofNoWorker({ view, workersOf }: ProblemContext, queue: QueueRecord): Found | undefined {
+function ofNoWorker({ view, workersOf }: ProblemContext, queue: QueueRecord): FoundProblem | undefined {
   const key = nameKey(queue)
   const waiting = view.queues.index(key).count('waiting')
   if (waiting === 0 || queue.isPaused || workersOf(key) !== 0) return undefined
@@ -102,7 +108,7 @@ function ofNoWorker({ view, workersOf }: ProblemContext, queue: QueueRecord): Fo
     : 'start a process that calls work() on it'
   return {
     ...about(queue, 'workers', 'has no worker'),
-    detail: `${counted(waiting, 'job')} ${waiting === 1 ? 'waits' : 'wait'}`,
+    detail: `${pluralize(waiting, 'job')} ${waiting === 1 ? 'waits' : 'wait'}`,
     remedy: `${start}; if the jobs are meant to wait, run skein queue pause ${asArgument(queue)}`,
     graceMs: scaled ? Math.max(absentMs, scaled.autoscale?.wakeTimeoutMs ?? autoscaleDefaults.wakeTimeoutMs) : absentMs,
   }
@@ -113,15 +119,15 @@ function endOfQueue({ view, workersOf }: ProblemContext, subject: string): Probl
   const [namespace, name] = headOf(path)
   const key = nameKey({ ...inNamespace(namespace), name })
   const [queue, workers] = [view.queues.record(key), workersOf(key)]
-  if (queue === undefined) return closed('the queue was removed')
-  if (what === 'dead') return closed('its dead jobs were retried or deleted')
-  if (what === 'hung') return closed('those handlers have finished, or were abandoned')
-  if (what === 'schedules') return closed('those schedules have added their jobs, or were removed')
+  if (queue === undefined) return closedBecause('the queue was removed')
+  if (what === 'dead') return closedBecause('its dead jobs were retried or deleted')
+  if (what === 'hung') return closedBecause('those handlers have finished, or were abandoned')
+  if (what === 'schedules') return closedBecause('those schedules have added their jobs, or were removed')
   if (what === 'skips')
-    return closed(queue.isPaused ? 'the queue was paused' : 'those jobs have finished, or their schedules were changed')
-  if (workers === undefined) return unknown('only the leader knows the workers')
-  if (what === 'blocked') return closed('no connected worker has lost its lease that way for ten minutes')
-  return workers > 0 ? recovered : closed(queue.isPaused ? 'the queue was paused' : 'no job waits any more')
+    return closedBecause(queue.isPaused ? 'the queue was paused' : 'those jobs have finished, or their schedules were changed')
+  if (workers === undefined) return unknownBecause('only the leader knows the workers')
+  if (what === 'blocked') return closedBecause('no connected worker has lost its lease that way for ten minutes')
+  return workers > 0 ? recovered : closedBecause(queue.isPaused ? 'the queue was paused' : 'no job waits any more')
 }
 
 function about(queue: QueueRecord, what: string, message: string) {

@@ -18,9 +18,9 @@ import { moreStartsAtMs } from '../../../protocol/store/resources/queue/rate.js'
 import type { QueueView } from '../../../protocol/store/resources/queue/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { JobActivity } from '../activity/job-activity.js'
-import type { Feed } from './feed.js'
-import { Followers, type QueueFollowerDeps } from './followers.js'
-import { type ReservationDeps, Reservations } from './reservations.js'
+import { ConnectedWorkers, type QueueFollowerDeps } from './connected-workers.js'
+import type { WakeFeed } from './feed.js'
+import { JobReservations, type ReservationDeps } from './reservations.js'
 import { ResultFeeds } from './result-feeds.js'
 
 export interface QueueControllerDeps extends ReservationDeps, QueueFollowerDeps {
@@ -46,10 +46,10 @@ const retryMs = 500
 export class QueueController implements Controller {
   readonly name = 'queues'
   readonly activity: JobActivity
-  readonly followers: Followers
+  readonly workers: ConnectedWorkers
   readonly #deps: QueueControllerDeps
   readonly #results = new ResultFeeds()
-  readonly #reservations: Reservations
+  readonly #reservations: JobReservations
   readonly #changed = new Set<string>()
   readonly #timers = new Map<string, Timer>()
   readonly #tidying = new Set<string>()
@@ -61,14 +61,14 @@ export class QueueController implements Controller {
   constructor(deps: QueueControllerDeps, activity: JobActivity) {
     this.activity = activity
     this.#deps = deps
-    this.followers = new Followers(deps, (queue) => this.#checkSoon(queue))
-    this.#reservations = new Reservations(deps)
+    this.workers = new ConnectedWorkers(deps, (queue) => this.#checkSoon(queue))
+    this.#reservations = new JobReservations(deps)
   }
 
   start(): void {
     this.#unobserve = this.#queues.observe((queue, id, job) => {
       if (id !== undefined) this.#results.written(queue, id, job)
-      if (job !== undefined && isRevoked(job)) this.followers.notify(queue, job.hold?.lease)
+      if (job !== undefined && isRevoked(job)) this.workers.notify(queue, job.hold?.lease)
       this.#checkSoon(queue)
     })
     for (const record of this.#queues.all()) this.#checkSoon(nameKey(record))
@@ -82,13 +82,13 @@ export class QueueController implements Controller {
     this.#reservations.watch([])
     for (const { cancel } of this.#timers.values()) cancel()
     for (const feed of this.#feeds()) feed.end()
-    this.followers.stop()
+    this.workers.stop()
   }
 
   async *follow(queue: string, request: Params<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
     if (this.#isStopped) return
     this.#startMarks()
-    yield* this.followers.follow(queue, request, signal)
+    yield* this.workers.follow(queue, request, signal)
   }
 
   /** The tables must include every job that was acknowledged before the call. */
@@ -126,8 +126,8 @@ export class QueueController implements Controller {
     return this.#deps.store.view().queues
   }
 
-  #feeds(): readonly Feed[] {
-    return [...this.followers.feeds(), ...this.#results.feeds(), ...this.activity.events.feeds()]
+  #feeds(): readonly WakeFeed[] {
+    return [...this.workers.feeds(), ...this.#results.feeds(), ...this.activity.events.feeds()]
   }
 
   #startMarks(): void {
@@ -151,7 +151,7 @@ export class QueueController implements Controller {
       const nowMs = this.#deps.store.time.now()
       const [tidyMs, wakeMs] = [
         this.#tidyAtMs(queue),
-        Math.min(this.followers.wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs)),
+        Math.min(this.workers.wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs)),
       ]
       if (tidyMs <= nowMs) void this.#tidy(queue)
       this.#checkQueue(queue, tidyMs <= nowMs ? wakeMs : Math.min(tidyMs, wakeMs), nowMs)

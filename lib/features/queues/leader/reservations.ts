@@ -16,7 +16,7 @@ export interface ReservationDeps extends DialDeps {
 const dialEveryMs = 1_000
 const retryMs = 200
 
-export class Reservations {
+export class JobReservations {
   readonly #deps: ReservationDeps
   /** By lease. */
   readonly #watched = new Map<string, { readonly forMs: number; readonly over: AbortController }>()

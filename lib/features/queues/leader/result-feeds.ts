@@ -2,7 +2,7 @@
 
 import { isFinished, type JobRecord, jobKey, resultBytesMax } from '../../../model/apps/queue.js'
 import type { JobEnding } from '../../../protocol/contract/apps/queues.js'
-import { Feed } from './feed.js'
+import { WakeFeed } from './feed.js'
 import { endingOf } from './present.js'
 
 export interface AwaitedJob {
@@ -19,7 +19,7 @@ interface Wait extends Omit<AwaitedJob, 'job'> {
 }
 
 interface Reader {
-  readonly feed: Feed
+  readonly feed: WakeFeed
   /** Undefined for a job that is not kept. */
   readonly unsent: Map<Wait, JobRecord | undefined>
 }
@@ -32,7 +32,7 @@ export class ResultFeeds {
   readonly #ended = new Map<Wait, readonly [key: string, job: JobRecord | undefined]>()
 
   follow(queue: string, jobs: readonly AwaitedJob[], signal: AbortSignal | undefined): AsyncIterable<JobEnding[]> {
-    const reader: Reader = { feed: new Feed(), unsent: new Map() }
+    const reader: Reader = { feed: new WakeFeed(), unsent: new Map() }
     const waits = new Map<string, Wait>()
     this.#readers.add(reader)
     for (const { id, version, job } of jobs) {
@@ -84,7 +84,7 @@ export class ResultFeeds {
     if (waits?.delete(wait) && waits.size === 0) this.#awaited.delete(key)
   }
 
-  feeds(): readonly Feed[] {
+  feeds(): readonly WakeFeed[] {
     return [...this.#readers].map(({ feed }) => feed)
   }
 }

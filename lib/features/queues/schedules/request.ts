@@ -3,7 +3,7 @@ import { defaultTimezone } from '../../../model/apps/cron.js'
 import { isScheduleId, scheduleIdMessage, type Timing } from '../../../model/apps/job-schedule.js'
 import { rejectUnknownOptions } from '../../../protocol/contract/call-options.js'
 import type { Params } from '../../../protocol/contract/control.js'
-import { checkCron, invalid, unexpected } from '../../coordination/duty-options.js'
+import { checkCron, invalidOptionError, unexpectedOptionError } from '../../coordination/duty-options.js'
 import { defaultOptions, newJobOf, numberOf } from '../input.js'
 import type { JobDefaults, ScheduleOptions } from '../types.js'
 
@@ -17,7 +17,7 @@ export function scheduleOf(
   o: ScheduleOptions,
   defaults: JobDefaults,
 ): Omit<Params<'queues.schedule'>, 'queue'> {
-  if (!isScheduleId(id)) throw unexpected(label, 'id', scheduleIdMessage, id)
+  if (!isScheduleId(id)) throw unexpectedOptionError(label, 'id', scheduleIdMessage, id)
   rejectUnknownOptions(`${label}: job`, o.job, ['group', ...defaultOptions])
   return {
     timing: timingOf(label, o),
@@ -27,9 +27,9 @@ export function scheduleOf(
 }
 
 function timingOf(label: string, { cron, timezone, everyMs }: ScheduleOptions): Timing {
-  if ((cron === undefined) === (everyMs === undefined)) throw invalid(label, 'cron', 'expected either cron or everyMs')
+  if ((cron === undefined) === (everyMs === undefined)) throw invalidOptionError(label, 'cron', 'expected either cron or everyMs')
   if (cron === undefined) {
-    if (timezone !== undefined) throw invalid(label, 'timezone', 'only a cron expression has a time zone; remove it')
+    if (timezone !== undefined) throw invalidOptionError(label, 'timezone', 'only a cron expression has a time zone; remove it')
     return { everyMs: numberOf(label, 'everyMs', everyMs, 0) }
   }
   const timing = { cron, timezone: timezone === undefined ? defaultTimezone : timezone }

@@ -5,7 +5,7 @@ import { isOneOff } from '../../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { memoryOf, type StackReading } from '../../../model/stacks/stack-mode.js'
-import type { Deployed } from './choose-reading.js'
+import type { DeployedDialect } from './choose-dialect.js'
 
 /**
  * Resolves with undefined for a new stack.
@@ -14,7 +14,7 @@ import type { Deployed } from './choose-reading.js'
 export type FindDeployed = (
   stack: string,
   named: ReadonlySet<string>,
-) => Promise<(Deployed & { readonly specs: readonly ServiceSpec[] }) | undefined>
+) => Promise<(DeployedDialect & { readonly specs: readonly ServiceSpec[] }) | undefined>
 
 interface Listed<Item> {
   readonly items: readonly Item[]

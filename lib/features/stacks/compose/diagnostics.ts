@@ -1,5 +1,5 @@
 import type { Note, Place } from '../../../model/stacks/note.js'
-import { Budget } from './source/budget.js'
+import { ParseBudget } from './source/budget.js'
 
 /** All diagnostics of a stack. Reading continues after a problem, so that one run reports every problem. */
 export interface Diagnostics {
@@ -9,11 +9,11 @@ export interface Diagnostics {
   readonly notHonoured: Note[]
   /** Valid but possibly surprising input. */
   readonly warnings: Note[]
-  readonly budget: Budget
+  readonly budget: ParseBudget
 }
 
 export function emptyDiagnostics(): Diagnostics {
-  return { problems: [], notHonoured: [], warnings: [], budget: new Budget() }
+  return { problems: [], notHonoured: [], warnings: [], budget: new ParseBudget() }
 }
 
 /** Records an error that makes the file invalid. */
@@ -22,12 +22,12 @@ export function recordError({ path, line }: Place, why: string, diagnostics: Dia
 }
 
 /** Records that a valid setting has no effect. */
-export function report({ path, line }: Place, reason: string, diagnostics: Diagnostics): undefined {
+export function reportNoEffect({ path, line }: Place, reason: string, diagnostics: Diagnostics): undefined {
   diagnostics.notHonoured.push({ path, line, why: `not honoured by this version: ${reason}` })
 }
 
-/** Like `report`, for a setting that costs the service some routes. */
-export function withhold(
+/** Like `reportNoEffect`, for a setting that costs the service some routes. */
+export function reportWithheldRoutes(
   { path, line }: Place,
   reason: string,
   withheld: NonNullable<Note['withheld']>,
@@ -36,6 +36,6 @@ export function withhold(
   diagnostics.notHonoured.push({ path, line, why: `not honoured by this version: ${reason}`, withheld })
 }
 
-export function warn({ path, line }: Place, why: string, diagnostics: Diagnostics): undefined {
+export function warnAt({ path, line }: Place, why: string, diagnostics: Diagnostics): undefined {
   diagnostics.warnings.push({ path, line, why })
 }

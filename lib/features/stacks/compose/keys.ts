@@ -1,8 +1,8 @@
 /** Keys of the Compose specification that have no effect, each with the reason. A key that is neither here nor read is an error. */
-export type KnownKeys = Readonly<Record<string, string>>
+export type IgnoredKeys = Readonly<Record<string, string>>
 
 /** @param reasons Each key is a list of names, separated by spaces. */
-function known(reasons: KnownKeys): KnownKeys {
+function known(reasons: IgnoredKeys): IgnoredKeys {
   return Object.fromEntries(Object.entries(reasons).flatMap(([names, reason]) => names.split(' ').map((name) => [name, reason])))
 }
 
@@ -66,4 +66,4 @@ export const knownBindKeys = known({
 export const knownDependencyKeys = known({
   restart: 'a service is not restarted with its dependency; use `skein service restart`',
 })
-export const knownNowhere: KnownKeys = {}
+export const knownNowhere: IgnoredKeys = {}

@@ -1,8 +1,8 @@
-import { checkedRead, type ReadFile } from './source/contents.js'
 import { type EnvNote, readEnvText, valuesOf } from './source/env-file.js'
 import { readEnvOption, warningsOf } from './source/env-option.js'
 import type { Environment } from './source/interpolate.js'
 import { readAtMost } from './source/read-at-most.js'
+import { checkedRead, type ReadFile } from './source/referenced-files.js'
 
 /**
  * Reads the file of an option `--env-file`: the same format as `.env` and `env_file` have.

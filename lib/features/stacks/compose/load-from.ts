@@ -4,7 +4,7 @@ import { keepIdentity } from '../../../base/copy.js'
 import { codeOf, SkeinError } from '../../../base/errors.js'
 import { basename, homeIn, prefixOf, resolve } from '../../../base/paths.js'
 import { decodeText } from '../../../base/text/decode-text.js'
-import { visible } from '../../../base/text/visible.js'
+import { escapeControls } from '../../../base/text/escape-controls.js'
 import { kindOf } from '../../../base/user-code.js'
 import { checkPayload, type PayloadKind, payloadBytesMax } from '../../../model/data/payload.js'
 import { abilitiesOf, type Declarations, defaultImageDriver, driverOf } from '../../../model/nodes/driver-abilities.js'
@@ -17,19 +17,19 @@ import type { Stack, StackConfig, StackOutline } from '../../../model/stacks/loa
 import type { Note } from '../../../model/stacks/note.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
 import { type Diagnostics, emptyDiagnostics } from './diagnostics.js'
-import { type Enclosure, notEnclosed } from './enclosure.js'
-import { type Setting, sourceLocationOf } from './locations.js'
-import { containersAmong, type Destination, undecidedIn } from './service/built-containers.js'
+import { type InlineFiles, notEnclosed } from './inline-files.js'
+import { type SettingRef, sourceLocationOf } from './locations.js'
+import { containersAmong, type DeployTarget, undecidedIn } from './service/built-containers.js'
 import { validateWithModel } from './service/check-spec.js'
 import { readStackNetworks, type StackNetworks } from './service/networks.js'
 import type { DesiredPayload } from './service/payloads.js'
 import { readStackVolumes, type StackVolumes } from './service/volumes.js'
-import { type Request, type Settings, settingsOf, standardInput } from './settings.js'
-import { type Content, Contents, type ReadFile, readFailureReason } from './source/contents.js'
+import { type ProjectRequest, type ProjectSettings, settingsOf, standardInput } from './settings.js'
 import { envFileBytesMax } from './source/env-file.js'
+import { type FileContent, type ReadFile, ReferencedFiles, readFailureReason } from './source/referenced-files.js'
 import { textOf } from './source/services.js'
 import { entryOf } from './source/source.js'
-import type { Source, SourceMap } from './source/source-tree.js'
+import type { SourceMap, SourceNode } from './source/source-tree.js'
 import type { StackText } from './source/stack-source.js'
 import { Variables } from './source/variables.js'
 import { type ParsedStack, readStack } from './stack.js'
@@ -42,19 +42,19 @@ export type ListNodes = () => Promise<readonly Pick<Node, 'description'>[]>
 export type ListServices = () => Promise<readonly { readonly spec: ServiceSpec }[]>
 
 /** All that a stack can read. */
-export interface Supply extends Request {
+export interface StackInputs extends ProjectRequest {
   readonly stack: string | undefined
   /** Services whose profiles are active, by their names in the file or in the cluster. */
   readonly enable?: readonly string[] | undefined
   /** Set for a stack that is given as text. */
-  readonly enclosure?: Enclosure
+  readonly inlineFiles?: InlineFiles
   readonly nodes?: ListNodes | undefined
   readonly services?: ListServices | undefined
   /** Default: what `nodes` and `services` say. */
-  readonly destination?: (() => Promise<Destination>) | undefined
+  readonly destination?: (() => Promise<DeployTarget>) | undefined
 }
 
-export function destinationOf(nodes: ListNodes | undefined, services: ListServices | undefined): Supply['destination'] {
+export function destinationOf(nodes: ListNodes | undefined, services: ListServices | undefined): StackInputs['destination'] {
   if (nodes === undefined || services === undefined) return undefined
   return async () => ({
     hasEngine: (await listed('nodes', nodes)).some(({ description }) => description?.drivers.includes(defaultImageDriver)),
@@ -69,10 +69,10 @@ const displayedProblemsMax = 200
 /** Many definitions can name one file, and each is read and sent to the managers. */
 const payloadsBytesMax = 64 * 2 ** 20
 
-export type Payloads = Pick<Stack, 'secrets' | 'configs'>
+export type StackPayloads = Pick<Stack, 'secrets' | 'configs'>
 
 /** Reads the data of the secrets and configs. What cannot be read is added to the problems of `parsed`. */
-export async function readPayloads(parsed: ParsedFiles, read: ReadFile): Promise<Payloads> {
+export async function readPayloads(parsed: ParsedFiles, read: ReadFile): Promise<StackPayloads> {
   const payloads = { secrets: [] as StackConfig[], configs: [] as StackConfig[] }
   let totalBytes = 0
   for (const kind of ['secret', 'config'] as const)
@@ -87,8 +87,8 @@ export async function readPayloads(parsed: ParsedFiles, read: ReadFile): Promise
   return payloads
 }
 
-/** @param outline What `accepted` has made of `parsed`. */
-export function stackOf(parsed: ParsedFiles, outline: StackOutline, payloads: Payloads, cwd: string): Stack {
+/** @param outline What `outlineOrThrow` has made of `parsed`. */
+export function stackOf(parsed: ParsedFiles, outline: StackOutline, payloads: StackPayloads, cwd: string): Stack {
   const { paths, files } = parsed
   const ofSecrets = parsed.secrets.flatMap(({ from }) => (from.type === 'text' ? [] : from.path))
   const withheld = [...files.map((file) => resolve(cwd, file)), ...ofSecrets]
@@ -100,7 +100,7 @@ export function stackOf(parsed: ParsedFiles, outline: StackOutline, payloads: Pa
 }
 
 /** Where a stack was read from. */
-export interface Origin {
+export interface StackOrigin {
   readonly files: readonly string[]
   /** The directory at which the relative paths of the first file start. */
   readonly dir: string
@@ -109,18 +109,18 @@ export interface Origin {
   /** The top-level `networks`. */
   networks(): StackNetworks
   /** A service as the merged files have it, by its name there. */
-  service(key: string): Source | undefined
-  locationOf(setting: Setting): Omit<Problem, 'why'>
+  service(key: string): SourceNode | undefined
+  locationOf(setting: SettingRef): Omit<Problem, 'why'>
 }
 
 /** A stack is plain data. The key is a part of it that changed copies still share. */
-const origins = new WeakMap<Stack['warnings'], Origin>()
+const origins = new WeakMap<Stack['warnings'], StackOrigin>()
 
-export function originOf(stack: Pick<Stack, 'warnings'>): Origin | undefined {
+export function originOf(stack: Pick<Stack, 'warnings'>): StackOrigin | undefined {
   return origins.get(stack.warnings)
 }
 
-export function originFrom({ name, source, services, files, lines, named }: ParsedFiles): Origin {
+export function originFrom({ name, source, services, files, lines, named }: ParsedFiles): StackOrigin {
   return {
     files,
     dir: lines.dirOf(1),
@@ -147,25 +147,25 @@ export interface ParsedFiles extends ParsedStack {
 }
 
 /** The files that a stack refers to, by absolute path. */
-type Known = Map<string, Content>
+type Known = Map<string, FileContent>
 
 /**
  * Reads the files by the rules of one dialect. Problems in their content are among the diagnostics.
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK if a stack file cannot be read, ERR_SKEIN_INVALID_OPTION
  */
-export async function parseFiles(supply: Supply, dialect: StackMode, known: Known): Promise<ParsedFiles> {
-  const { stack, cwd, read, enclosure } = supply
+export async function parseFiles(inputs: StackInputs, dialect: StackMode, known: Known): Promise<ParsedFiles> {
+  const { stack, cwd, read, inlineFiles } = inputs
   checkStackName(stack)
-  const settings = await settingsOf(supply, dialect, (path) => readContent(path, read))
+  const settings = await settingsOf(inputs, dialect, (path) => readContent(path, read))
   const {
     files,
     files: [first = standardInput],
   } = settings
   const texts: StackText[] = []
   for (const each of files) texts.push({ file: each, text: await readText(each, cwd, read) })
-  const named = (text: string): string => (enclosure === undefined ? text : text.replaceAll(prefixOf(cwd), ''))
+  const named = (text: string): string => (inlineFiles === undefined ? text : text.replaceAll(prefixOf(cwd), ''))
   const file = first === standardInput ? first : named(resolve(cwd, first))
-  const parsed = await readForDestination({ ...settings, texts, dialect, known }, supply)
+  const parsed = await readForDestination({ ...settings, texts, dialect, known }, inputs)
   for (const warning of settings.warnings) parsed.diagnostics.warnings.push(warning)
   return { ...parsed, files, file, named }
 }
@@ -177,14 +177,14 @@ export function checkStackName(stack: string | undefined): void {
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `stack: expected ${rule}, got "${stack}"`, { option: 'stack', got: stack })
 }
 
-interface Input extends Settings {
+interface Input extends ProjectSettings {
   readonly texts: readonly StackText[]
   readonly dialect: StackMode
   readonly known: Known
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_STACK */
-export function accepted({
+export function outlineOrThrow({
   name,
   file,
   files,
@@ -229,20 +229,20 @@ export function accepted({
 }
 
 /** Asks the cluster only about a service that may be a process or a container. */
-async function readForDestination(input: Input, supply: Supply): Promise<ParsedStack> {
+async function readForDestination(input: Input, inputs: StackInputs): Promise<ParsedStack> {
   const readWith = (containers: readonly { readonly key: string }[]) =>
-    readWithAllFiles(input, supply, new Set(containers.map(({ key }) => key)))
+    readWithAllFiles(input, inputs, new Set(containers.map(({ key }) => key)))
   const parsed = await readWith([])
   const undecided = undecidedIn(parsed)
-  if (undecided.length === 0 || supply.destination === undefined) return parsed
+  if (undecided.length === 0 || inputs.destination === undefined) return parsed
   const buildable = new Set<string>()
   for (const build of (await readWith(undecided)).builds)
-    if (await hasDockerfile(build, supply.read)) buildable.add(build.service)
+    if (await hasDockerfile(build, inputs.read)) buildable.add(build.service)
   const candidates = undecided
     .map((each) => ({ ...each, hasDockerfile: buildable.has(each.name) }))
     .filter((each) => each.hasDockerfile || each.hasVolumes)
   if (candidates.length === 0) return parsed
-  const destination = await supply.destination()
+  const destination = await inputs.destination()
   const decided = await readWith(containersAmong(candidates, destination))
   return destination.isAssumed && decided.diagnostics.problems.length > 0 ? parsed : decided
 }
@@ -259,23 +259,23 @@ async function hasDockerfile(
 /** Reads the stack repeatedly, loading the missing files after each pass, until none is missing. */
 async function readWithAllFiles(
   { texts, dialect, known, dir, env, dotEnvs }: Input,
-  { stack, read, enclosure, nodes, enable }: Supply,
+  { stack, read, inlineFiles, nodes, enable }: StackInputs,
   containers: ReadonlySet<string>,
 ): Promise<ParsedStack> {
   let shell = env
   let drivers: Declarations | undefined
   for (;;) {
-    const contents = new Contents(known)
+    const contents = new ReferencedFiles(known)
     const variables = dotEnvs.reduce(
       (outer, path, index) => outer.over({ paths: [path], contents, exportsSettings: dialect === 'compose' && index === 0 }),
-      new Variables(shell, undefined, enclosure === undefined ? 'warn' : 'refuse'),
+      new Variables(shell, undefined, inlineFiles === undefined ? 'warn' : 'refuse'),
     )
     const parsed = readStack(texts, {
       dialect,
       stack,
       dir,
       home: homeIn(env),
-      enclosure,
+      inlineFiles,
       variables,
       contents,
       drivers,
@@ -294,7 +294,7 @@ async function readWithAllFiles(
   }
 }
 
-export async function readContent(path: string, read: ReadFile): Promise<Content> {
+export async function readContent(path: string, read: ReadFile): Promise<FileContent> {
   try {
     const bytes = await read(path, envFileBytesMax + 1)
     if (bytes.length <= envFileBytesMax) return decodeText(bytes)
@@ -357,7 +357,7 @@ type Problem = Note & { readonly file: string }
 export function invalidStackError(files: readonly string[], sorted: readonly Problem[]): SkeinError<'ERR_SKEIN_INVALID_STACK'> {
   const problems = sorted.slice(0, displayedProblemsMax).map(({ file, line, path, why }) => ({ file, line, path, why }))
   const lines = problems.map(({ file, path, line, why }) =>
-    visible(`  ${basename(displayPath(file))}:${line}  ${path === '' ? '' : `${path}: `}${why}`),
+    escapeControls(`  ${basename(displayPath(file))}:${line}  ${path === '' ? '' : `${path}: `}${why}`),
   )
   if (sorted.length > lines.length) lines.push(`  and ${sorted.length - lines.length} more`)
   const count = sorted.length === 1 ? '1 problem' : `${sorted.length} problems`

@@ -6,15 +6,15 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { withChangesOnTop } from '../../../model/stacks/held-spec.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeLabels, type StackMode } from '../../../model/stacks/stack-mode.js'
-import type { DialectOptions } from './choose-reading.js'
+import type { DialectOptions } from './choose-dialect.js'
 import type { FindDeployed } from './deployed.js'
-import { type Payloads, type Supply, stackOf } from './load-from.js'
-import { type Chosen, Project } from './project.js'
+import { type StackInputs, type StackPayloads, stackOf } from './load-from.js'
+import { type ChosenStack, ComposeProject } from './project.js'
 
 interface Loaded {
-  readonly project: Project
+  readonly project: ComposeProject
   readonly dialectOptions: DialectOptions
-  readonly chosen: Chosen
+  readonly chosen: ChosenStack
   /** A copy that shows whether the caller has changed the stack. Only kept if the readings differ. */
   readonly pristine: Stack | undefined
 }
@@ -23,18 +23,18 @@ interface Loaded {
 const loadedStacks = new WeakMap<Stack['warnings'], Loaded>()
 
 /**
- * @param find Without it the stack counts as new, until `settled` knows better.
+ * @param find Without it the stack counts as new, until `stackForMode` knows better.
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION
  */
-export async function loadProject(supply: Supply, dialectOptions: DialectOptions, find?: FindDeployed): Promise<Stack> {
-  return await load(new Project(supply, 'payloads'), dialectOptions, find)
+export async function loadProject(inputs: StackInputs, dialectOptions: DialectOptions, find?: FindDeployed): Promise<Stack> {
+  return await load(new ComposeProject(inputs, 'payloads'), dialectOptions, find)
 }
 
 /**
  * The stack as a deploy with this `mode` option must read it. A stack that the loader did not make is returned as it is.
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION
  */
-export async function settled(stack: Stack, mode: StackMode | undefined, find: FindDeployed): Promise<Stack> {
+export async function stackForMode(stack: Stack, mode: StackMode | undefined, find: FindDeployed): Promise<Stack> {
   const before = loadedStacks.get(stack.warnings)
   if (before === undefined || stack.name !== before.chosen.name) return stack
   const dialectOptions = { ...before.dialectOptions, mode: mode ?? before.dialectOptions.mode }
@@ -71,17 +71,17 @@ function withEdits(other: Stack, pristine: Stack, edited: Stack): Stack {
   return { ...other, ...Object.fromEntries(changed), services }
 }
 
-async function load(project: Project, dialectOptions: DialectOptions, find: FindDeployed | undefined): Promise<Stack> {
+async function load(project: ComposeProject, dialectOptions: DialectOptions, find: FindDeployed | undefined): Promise<Stack> {
   const chosen = await project.choose(dialectOptions, find)
   const outline = { ...chosen.outline, services: marked(chosen.outline.services, chosen) }
-  const stack = stackOf(chosen.parsed, outline, chosen.payloads as Payloads, project.supply.cwd)
+  const stack = stackOf(chosen.parsed, outline, chosen.payloads as StackPayloads, project.inputs.cwd)
   const pristine = chosen.isDisputed ? structuredClone(stack) : undefined
   loadedStacks.set(stack.warnings, { project, dialectOptions, chosen, pristine })
   return stack
 }
 
 /** The label makes the reading stick. Releases keep it too, so it survives a rollback and the removal of the services. */
-function marked(specs: readonly ServiceSpec[], { reading, project }: Chosen): readonly ServiceSpec[] {
+function marked(specs: readonly ServiceSpec[], { reading, project }: ChosenStack): readonly ServiceSpec[] {
   return specs.map((spec) => {
     const { [modeLabels.project]: _, ...labels } = spec.labels ?? {}
     return { ...spec, labels: reading === 'compose' ? { ...labels, [modeLabels.project]: project } : labels }

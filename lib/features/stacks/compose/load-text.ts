@@ -6,12 +6,12 @@ import { nodePath, resolve } from '../../../base/paths.js'
 import { invalidOption, rejectUnknownOptions } from '../../../model/options.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
-import { notEnclosed, notEnclosedMessage } from './enclosure.js'
-import type { ListNodes, ListServices, Supply } from './load-from.js'
+import { notEnclosed, notEnclosedMessage } from './inline-files.js'
+import type { ListNodes, ListServices, StackInputs } from './load-from.js'
 import { checkVariables, isRecord } from './load-options.js'
 import { loadProject } from './load-project.js'
-import type { ReadFile } from './source/contents.js'
 import type { Environment } from './source/interpolate.js'
+import type { ReadFile } from './source/referenced-files.js'
 
 /** The name, variables and other files of a stack that is loaded without a disk. */
 export interface LoadStackTextOptions {
@@ -42,11 +42,11 @@ const noDirectory = '/(stack)'
  */
 export async function loadStackText(text: string | readonly string[], options: LoadStackTextOptions): Promise<Stack> {
   rejectUnknownOptions('loadStackText', options, ['stack', 'env', 'files', 'dir', 'nodes', 'services', 'enable', 'reading'])
-  return await loadProject(supplyOfText(text, copyInput(options)), { reading: options?.reading })
+  return await loadProject(stackInputsOfText(text, copyInput(options)), { reading: options?.reading })
 }
 
 /** @internal */
-export function supplyOfText(text: string | readonly string[], options: LoadStackTextOptions): Supply {
+export function stackInputsOfText(text: string | readonly string[], options: LoadStackTextOptions): StackInputs {
   const { stack, env, files: input = {}, dir, nodes, services, enable } = options ?? {}
   const texts = [text].flat()
   if (texts.length === 0 || texts.some((each) => typeof each !== 'string'))
@@ -63,14 +63,14 @@ export function supplyOfText(text: string | readonly string[], options: LoadStac
     if (data === undefined) throw Object.assign(new Error(notEnclosedMessage), { code: notEnclosed })
     return data.subarray(0, bytesMax)
   }
-  const enclosure = { root, files, hasDirectory: dir !== undefined }
+  const inlineFiles = { root, files, hasDirectory: dir !== undefined }
   return {
     files: own.map(([name]) => name),
     stack,
     env: checkVariables('loadStackText', env),
     cwd: root,
     read,
-    enclosure,
+    inlineFiles,
     nodes,
     enable,
     services,

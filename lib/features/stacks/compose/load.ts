@@ -5,15 +5,15 @@ import { copyInput } from '../../../base/copy.js'
 import { rejectUnknownOptions } from '../../../model/options.js'
 import type { Stack, StackOutline } from '../../../model/stacks/loaded-stack.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
-import type { DialectOptions } from './choose-reading.js'
-import { destinationOf, type ListNodes, type ListServices, type Supply } from './load-from.js'
+import type { DialectOptions } from './choose-dialect.js'
+import { destinationOf, type ListNodes, type ListServices, type StackInputs } from './load-from.js'
 import { loadProject } from './load-project.js'
 import { printStack } from './print-stack.js'
-import { type Chosen, Project } from './project.js'
+import { type ChosenStack, ComposeProject } from './project.js'
 import { standardInput } from './settings.js'
-import { checkedRead, type ReadFile } from './source/contents.js'
 import type { Environment } from './source/interpolate.js'
 import { readAtMost } from './source/read-at-most.js'
+import { checkedRead, type ReadFile } from './source/referenced-files.js'
 import type { SourceMap } from './source/source-tree.js'
 
 /** The name, variables and directory with which `loadStack` reads its files. */
@@ -50,7 +50,7 @@ export interface LoadStackOptions {
  */
 export async function loadStack(file: string | readonly string[], options: LoadStackOptions): Promise<Stack> {
   rejectUnknownOptions('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes', 'services', 'enable', 'reading'])
-  return await loadProject(supplyOf([file].flat(), copyInput(options)), { reading: options.reading })
+  return await loadProject(stackInputsOf([file].flat(), copyInput(options)), { reading: options.reading })
 }
 
 /** Like `loadStack`, but does not read the files of secrets and configs. `text` is the merged stack file. */
@@ -58,22 +58,22 @@ export async function outlineStack(
   file: string | readonly string[],
   options: LoadStackOptions,
 ): Promise<StackOutline & { readonly text: string }> {
-  const { outline, parsed } = await outlineProject(supplyOf([file].flat(), options), { reading: options.reading })
+  const { outline, parsed } = await outlineProject(stackInputsOf([file].flat(), options), { reading: options.reading })
   return { ...outline, text: printStack(parsed.source as SourceMap, parsed.lines) }
 }
 
 /** Reads a project without the files of its secrets and configs, and as if its stack were new. */
-export async function outlineProject(supply: Supply, dialectOptions: DialectOptions): Promise<Chosen> {
+export async function outlineProject(inputs: StackInputs, dialectOptions: DialectOptions): Promise<ChosenStack> {
   const destination =
-    destinationOf(supply.nodes, supply.services) ?? (async () => ({ hasEngine: true, running: [], isAssumed: true }))
-  return await new Project({ ...supply, destination }, 'specs').choose(dialectOptions)
+    destinationOf(inputs.nodes, inputs.services) ?? (async () => ({ hasEngine: true, running: [], isAssumed: true }))
+  return await new ComposeProject({ ...inputs, destination }, 'specs').choose(dialectOptions)
 }
 
 /** @internal */
-export function supplyOf(
+export function stackInputsOf(
   files: readonly string[] | undefined,
   { stack, env = {}, read = readFileOrStdin, cwd = process.cwd(), nodes, services, enable }: LoadStackOptions,
-): Supply {
+): StackInputs {
   return { files, stack, env, read: checkedRead(read), cwd, nodes, enable, services }
 }
 

@@ -3,15 +3,15 @@
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Place } from '../../../model/stacks/note.js'
 import { pathTo } from '../../../model/validate.js'
-import type { Field } from './fields.js'
+import type { YamlField } from './fields.js'
 import { fieldAt } from './readers.js'
 import { keyPathOf } from './service/check-spec.js'
 import { serviceName } from './service/service.js'
 import { entryOf } from './source/source.js'
-import type { Source } from './source/source-tree.js'
+import type { SourceNode } from './source/source-tree.js'
 
 /** A setting by its names in the cluster. A build has the name of its service. */
-export interface Setting {
+export interface SettingRef {
   readonly kind: 'service' | 'build' | 'network' | 'secret' | 'config'
   readonly name: string
   /** As in a spec. Empty for the whole object. */
@@ -22,13 +22,13 @@ const networkKeys: Readonly<Record<string, string>> = { 'engine.subnet': 'ipam',
 
 /** Falls back to the nearest key that the files have. */
 export function sourceLocationOf(
-  source: Source,
+  source: SourceNode,
   stack: string,
   specs: readonly ServiceSpec[],
-  { kind, name, path }: Setting,
+  { kind, name, path }: SettingRef,
 ): Place {
   const section = fieldAt({ path: '', line: 1, source }, kind === 'build' ? 'services' : `${kind}s`)
-  const isIt = ({ key, value }: { readonly key: string; readonly value: Source }): boolean => {
+  const isIt = ({ key, value }: { readonly key: string; readonly value: SourceNode }): boolean => {
     const declared = entryOf(value, 'name')?.value
     return (declared?.kind === 'scalar' ? declared.text : serviceName(stack, key)) === name
   }
@@ -40,7 +40,7 @@ export function sourceLocationOf(
   return spec === undefined ? within(object, [networkKeys[path] ?? '']) : locationInService(object, spec, path)
 }
 
-function locationInService(service: Field, spec: ServiceSpec, path: string): Place {
+function locationInService(service: YamlField, spec: ServiceSpec, path: string): Place {
   const [, list, index] = /^(task\.mounts|ports|routes)\[(\d+)\]/.exec(path) ?? []
   const keys = keyPathOf(path).split(/[.[]/)
   if (list === undefined) return within(service, keys)
@@ -52,11 +52,11 @@ function locationInService(service: Field, spec: ServiceSpec, path: string): Pla
   return (items.length === length ? items[Number(index)] : undefined) ?? within(service, keys.slice(0, 1))
 }
 
-function itemsOf(service: Field, key: string): readonly Place[] {
+function itemsOf(service: YamlField, key: string): readonly Place[] {
   const { path, source } = fieldAt(service, key)
   return source.kind === 'list' ? source.items.map(({ line }, index) => ({ path: pathTo(path, index), line })) : []
 }
 
-function within(field: Field, [key = '', ...rest]: readonly string[]): Place {
+function within(field: YamlField, [key = '', ...rest]: readonly string[]): Place {
   return entryOf(field.source, key) === undefined ? field : within(fieldAt(field, key), rest)
 }

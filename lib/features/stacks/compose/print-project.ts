@@ -6,7 +6,7 @@ import { printStack } from './print-stack.js'
 import { serviceName } from './service/service.js'
 import { budgetBytes, totalBytesOf } from './source/budget.js'
 import { entryOf, isUsersKey, withValue } from './source/source.js'
-import type { Source, SourceEntry, SourceMap } from './source/source-tree.js'
+import type { SourceEntry, SourceMap, SourceNode } from './source/source-tree.js'
 
 export function projectText(parsed: ParsedFiles): string {
   return printStack(projectOf(parsed), parsed.lines, null)
@@ -38,7 +38,7 @@ function projectOf({ source, name, leftOut }: ParsedFiles): SourceMap {
 }
 
 /** Backup scripts look up the name that a volume has in the engine. */
-function namedVolume({ key, line, value }: SourceEntry, stack: string): Source {
+function namedVolume({ key, line, value }: SourceEntry, stack: string): SourceNode {
   if (entryOf(value, 'name') !== undefined || entryOf(value, 'external') !== undefined) return value
   return { kind: 'map', line, entries: [nameEntry(`${stack}_${key}`), ...(value.kind === 'map' ? value.entries : [])] }
 }
@@ -47,6 +47,6 @@ function nameEntry(text: string): SourceEntry {
   return { key: 'name', line: 1, value: { kind: 'scalar', line: 1, value: text, text } }
 }
 
-function withEntries(source: Source, change: (entries: readonly SourceEntry[]) => readonly SourceEntry[]): Source {
+function withEntries(source: SourceNode, change: (entries: readonly SourceEntry[]) => readonly SourceEntry[]): SourceNode {
   return source.kind === 'map' ? { ...source, entries: change(source.entries) } : source
 }

@@ -1,9 +1,9 @@
 /** Prints the merged source of a stack as one stack file, which deploys the same from the first file's directory. */
 import { Scalar, stringify } from 'yaml'
 import { relative, resolve } from '../../../base/paths.js'
-import type { LineBook } from './source/line-book.js'
+import type { LineIndex } from './source/line-index.js'
 import { isUsersKey } from './source/source.js'
-import type { Source, SourceMap, SourceScalar } from './source/source-tree.js'
+import type { SourceMap, SourceNode, SourceScalar } from './source/source-tree.js'
 
 /** Where a value is a path. Keys are joined with `/`, and the items of a list have the key of the list. */
 const pathKeys =
@@ -13,9 +13,9 @@ const mountKeys = /^\/services\/[^/]+\/volumes(?:\/source)?$/
 const expandedDepth = 4
 
 /** @param base Paths are printed relative to this directory. With null they are absolute. */
-export function printStack(root: SourceMap, lines: LineBook, base: string | null = lines.dirOf(1)): string {
-  const done = new Map<Source, unknown>()
-  const plain = (source: Source, keys: string, depth: number): unknown => {
+export function printStack(root: SourceMap, lines: LineIndex, base: string | null = lines.dirOf(1)): string {
+  const done = new Map<SourceNode, unknown>()
+  const plain = (source: SourceNode, keys: string, depth: number): unknown => {
     if (source.kind === 'scalar') return scalarOf(source, keys, lines, base)
     if (depth > expandedDepth && done.has(source)) return done.get(source)
     const value =
@@ -40,7 +40,7 @@ function safely(text: string): unknown {
   return Object.assign(new Scalar(text), { type: Scalar.QUOTE_DOUBLE })
 }
 
-function scalarOf({ value, text, line }: SourceScalar, keys: string, lines: LineBook, base: string | null): unknown {
+function scalarOf({ value, text, line }: SourceScalar, keys: string, lines: LineIndex, base: string | null): unknown {
   // `1.10` and `0440` would change their meaning if they were printed as numbers.
   if (typeof value !== 'string') return value === null || String(value) === text ? value : text
   const isRelative = pathKeys.test(keys) ? !/^[/~]|:/.test(text) : mountKeys.test(keys) && text.startsWith('.')

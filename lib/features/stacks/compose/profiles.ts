@@ -2,11 +2,11 @@
 import { pathTo } from '../../../model/validate.js'
 import { emptyDiagnostics } from './diagnostics.js'
 import { readFlag, readTexts } from './fields.js'
-import type { Reading } from './reading.js'
+import type { ParseContext } from './parse-context.js'
 import { serviceName } from './service/service.js'
 import { asMap } from './source/merge.js'
 import { entryOf, isNothing } from './source/source.js'
-import type { Source, SourceEntry } from './source/source-tree.js'
+import type { SourceEntry, SourceNode } from './source/source-tree.js'
 
 /**
  * The keys of the services whose `profiles` are all inactive. As in Compose, COMPOSE_PROFILES activates profiles, and so does
@@ -16,7 +16,7 @@ import type { Source, SourceEntry } from './source/source-tree.js'
 export function inactiveAmong(
   services: readonly SourceEntry[],
   { stack, enable = [] }: { readonly stack: string; readonly enable?: readonly string[] | undefined },
-  { variables, diagnostics }: Pick<Reading, 'variables' | 'diagnostics'>,
+  { variables, diagnostics }: Pick<ParseContext, 'variables' | 'diagnostics'>,
 ): ReadonlySet<string> {
   const needed = withDependencies(
     services.filter(({ key }) => enable.includes(key) || enable.includes(serviceName(stack, key))),
@@ -52,7 +52,7 @@ function withDependencies(named: readonly SourceEntry[], services: readonly Sour
 }
 
 /** The reader of `depends_on` reports an invalid value. */
-function isRequired(options: Source): boolean {
+function isRequired(options: SourceNode): boolean {
   const declared = entryOf(options, 'required')
   return (
     declared === undefined || readFlag({ path: '', line: declared.line, source: declared.value }, emptyDiagnostics()) !== false

@@ -8,38 +8,38 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackOutline } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
 import { type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
-import { type Choice, chooseReading, type DialectOptions } from './choose-reading.js'
-import { type Difference, differencesOf, differenceWarnings, evidenceIn } from './compare-readings.js'
+import { chooseReading, type DialectChoice, type DialectOptions } from './choose-dialect.js'
+import { type DialectDifference, differencesOf, differenceWarnings, evidenceIn } from './compare-dialects.js'
 import type { FindDeployed } from './deployed.js'
 import {
-  accepted,
   checkStackName,
   destinationOf,
+  outlineOrThrow,
   type ParsedFiles,
-  type Payloads,
   parseFiles,
   readContent,
   readPayloads,
-  type Supply,
+  type StackInputs,
+  type StackPayloads,
 } from './load-from.js'
 import { earlySettingsOf } from './settings.js'
-import type { Content } from './source/contents.js'
+import type { FileContent } from './source/referenced-files.js'
 import { asStackName } from './source/stages.js'
 
 /** The files in one dialect. It has an `error` unless it has an `outline`. */
 interface Attempt {
   readonly parsed?: ParsedFiles
-  readonly payloads?: Payloads
+  readonly payloads?: StackPayloads
   readonly outline?: StackOutline
   readonly error?: SkeinError
 }
 
-export interface Chosen extends Choice {
+export interface ChosenStack extends DialectChoice {
   readonly parsed: ParsedFiles
   /** With the chosen mode, and the warnings about the other reading. */
   readonly outline: StackOutline
   /** Undefined unless the project reads them. */
-  readonly payloads: Payloads | undefined
+  readonly payloads: StackPayloads | undefined
   /** The cluster's response may have lacked the specs of removed services. */
   readonly isTentative: boolean
   /** The deployed stack has Compose's reading already. */
@@ -51,17 +51,17 @@ export interface Chosen extends Choice {
 /** What a caller needs: only which services there are, their whole specs, or also the data of secrets and configs. */
 type Needs = 'services' | 'specs' | 'payloads'
 
-export class Project {
-  readonly supply: Supply
+export class ComposeProject {
+  readonly inputs: StackInputs
   readonly #needs: Needs
-  readonly #known = new Map<string, Content>()
+  readonly #known = new Map<string, FileContent>()
   readonly #attempts = new Map<string, Promise<Attempt>>()
-  readonly #differences = new Map<string, readonly Difference[]>()
+  readonly #differences = new Map<string, readonly DialectDifference[]>()
 
-  constructor(supply: Supply, needs: Needs) {
-    const { read, nodes, services, destination = destinationOf(nodes, services) } = supply
-    this.supply = {
-      ...supply,
+  constructor(inputs: StackInputs, needs: Needs) {
+    const { read, nodes, services, destination = destinationOf(nodes, services) } = inputs
+    this.inputs = {
+      ...inputs,
       read: remembering(read),
       nodes: nodes && remembering(nodes),
       destination: destination && remembering(destination),
@@ -73,7 +73,7 @@ export class Project {
    * @param find Without it, the stack counts as new.
    * @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION
    */
-  async choose(dialectOptions: DialectOptions, find?: FindDeployed): Promise<Chosen> {
+  async choose(dialectOptions: DialectOptions, find?: FindDeployed): Promise<ChosenStack> {
     const attempts = [await this.#attempt('swarm'), await this.#attempt('compose')] as const
     // A mistake in the files is reported without a wait for the cluster.
     const { files, found, ...first } = await this.#choice(
@@ -121,15 +121,15 @@ export class Project {
    * @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION
    */
   async name(dialectOptions: DialectOptions, find: FindDeployed): Promise<string> {
-    const { stack, read } = this.supply
+    const { stack, read } = this.inputs
     checkStackName(stack)
     if (stack !== undefined) return stack
-    const set = this.supply.env.COMPOSE_PROJECT_NAME
+    const set = this.inputs.env.COMPOSE_PROJECT_NAME
     if (set) return asStackName(set) || 'stack'
     const [swarm, compose] = [await this.#attempt('swarm'), await this.#attempt('compose')].map(namedOf)
     if (compose !== undefined && (swarm ?? compose).name === compose.name) return compose.name
     if (compose !== undefined) return (await this.#choice(dialectOptions, find)).name
-    const { setting } = await earlySettingsOf(this.supply, 'compose', (path) => readContent(path, read))
+    const { setting } = await earlySettingsOf(this.inputs, 'compose', (path) => readContent(path, read))
     const name = asStackName((await setting('COMPOSE_PROJECT_NAME')) ?? '')
     if (name === '') throw (await this.#attempt('compose')).error
     return name
@@ -137,7 +137,7 @@ export class Project {
 
   async #choice(dialectOptions: DialectOptions, find: FindDeployed | undefined) {
     const [swarm, compose] = [await this.#attempt('swarm'), await this.#attempt('compose')].map(namedOf)
-    const unread = { name: this.supply.stack ?? 'stack' }
+    const unread = { name: this.inputs.stack ?? 'stack' }
     const files = { swarm: swarm ?? compose ?? unread, compose: compose ?? swarm ?? unread }
     const named = new Set([swarm, compose].flatMap((each) => each?.services.map(({ name }) => name) ?? []))
     const deployed = new Map<string, NonNullable<Awaited<ReturnType<FindDeployed>>>>()
@@ -156,7 +156,7 @@ export class Project {
       if (usual.parsed?.source === undefined || usual.parsed.name === name) return usual
     }
     const key = `${dialect} ${name ?? ''}`
-    const attempt = this.#attempts.get(key) ?? this.#read(dialect, name ?? this.supply.stack)
+    const attempt = this.#attempts.get(key) ?? this.#read(dialect, name ?? this.inputs.stack)
     this.#attempts.set(key, attempt)
     return await attempt
   }
@@ -164,10 +164,10 @@ export class Project {
   async #read(dialect: StackMode, stack: string | undefined): Promise<Attempt> {
     let parsed: ParsedFiles | undefined
     try {
-      parsed = await parseFiles({ ...this.supply, stack }, dialect, this.#known)
+      parsed = await parseFiles({ ...this.inputs, stack }, dialect, this.#known)
       if (this.#needs === 'services') parsed = withoutEnvFileProblems(parsed)
-      const payloads = this.#needs === 'payloads' && { payloads: await readPayloads(parsed, this.supply.read) }
-      return { parsed, ...payloads, outline: accepted(parsed) }
+      const payloads = this.#needs === 'payloads' && { payloads: await readPayloads(parsed, this.inputs.read) }
+      return { parsed, ...payloads, outline: outlineOrThrow(parsed) }
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_INVALID_STACK') && !isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) throw error
       return { ...(parsed && { parsed }), error }
@@ -175,7 +175,7 @@ export class Project {
   }
 
   /** Compares once, because a caller may change the specs that it was given. */
-  #compare(swarm: Attempt, compose: Attempt): readonly Difference[] {
+  #compare(swarm: Attempt, compose: Attempt): readonly DialectDifference[] {
     if (!(swarm.outline && swarm.parsed && compose.outline && compose.parsed)) return []
     const differences = this.#differences.get(swarm.parsed.name) ?? differencesOf(swarm.parsed, compose.parsed)
     this.#differences.set(swarm.parsed.name, differences)
@@ -206,7 +206,7 @@ function namedOf({ parsed }: Attempt): ParsedFiles | undefined {
  * `skein compose` cannot know the flags of earlier deploys. If they made up for the differences, as `-c` does for COMPOSE_FILE in
  * `.env`, then it is Swarm's reading that would change the stack.
  */
-function readingOfRunning(stack: string, running: readonly ServiceSpec[], differences: readonly Difference[]): StackMode {
+function readingOfRunning(stack: string, running: readonly ServiceSpec[], differences: readonly DialectDifference[]): StackMode {
   const evidence = evidenceIn(running, differences)
   if (evidence !== 'partly-compose') return evidence
   const message = `${stack} was deployed with other files or variables; check \`skein compose config\`, and add --reading compose once; nothing was changed`

@@ -5,16 +5,16 @@ import type { Mount } from '../../../model/data/mount.js'
 import type { StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { Place } from '../../../model/stacks/note.js'
 import { type Diagnostics, recordError } from './diagnostics.js'
-import { type Enclosure, notEnclosedMessage } from './enclosure.js'
-import { type Field, readFlag } from './fields.js'
-import { defined, fieldAt } from './readers.js'
+import { readFlag, type YamlField } from './fields.js'
+import { type InlineFiles, notEnclosedMessage } from './inline-files.js'
+import { fieldAt, omitUndefined } from './readers.js'
 import type { FileContext } from './service/file-context.js'
 import { valueBytes } from './source/budget.js'
 import { entryOf, isNothing } from './source/source.js'
 
 interface Sender {
   readonly name: string
-  readonly field: Field
+  readonly field: YamlField
   readonly declared: { readonly 'x-skein-send'?: boolean; readonly 'x-skein-files'?: string }
 }
 
@@ -27,7 +27,7 @@ const bindDetails = new WeakMap<
 /** Records how a bind mount was written. Returns whether its files came with the text. */
 export function recordBind(
   mount: Mount & { readonly source: string },
-  field: Field,
+  field: YamlField,
   context: FileContext,
   diagnostics: Diagnostics,
 ): boolean {
@@ -37,9 +37,9 @@ export function recordBind(
     setting === undefined || isNothing(setting)
       ? undefined
       : readFlag({ ...fieldAt(field, 'x-skein-send'), source: setting }, diagnostics)
-  const files = context.enclosure && enclosedAt(mount.source, context.enclosure, field, diagnostics)
+  const files = context.inlineFiles && enclosedAt(mount.source, context.inlineFiles, field, diagnostics)
   const isRelative = source?.kind === 'scalar' && !/^[/~]/.test(source.text) && !isWindowsPath(source.text)
-  bindDetails.set(mount, { isShort: field.source.kind === 'scalar', isRelative, ...defined({ send, files }) })
+  bindDetails.set(mount, { isShort: field.source.kind === 'scalar', isRelative, ...omitUndefined({ send, files }) })
   return files !== undefined && send !== false
 }
 
@@ -53,29 +53,29 @@ export function pathsOf(
   context: FileContext,
   diagnostics: Diagnostics,
 ) {
-  const { dir, enclosure } = context
+  const { dir, inlineFiles } = context
   const pathOf = (path: string) => ({ service, path, name: relative(dir, path) || '.' })
   const paths = mounts.flatMap((mount): StackPath[] => {
     const details = bindDetails.get(mount)
     if (mount.type !== 'bind' || details === undefined || !(details.isRelative || details.send)) return []
     // Without a directory, there is no path on the nodes to fall back to.
-    const send = enclosure?.hasDirectory === false ? true : (details.send ?? declared['x-skein-send'])
-    const files = enclosure && (details.files ?? null)
-    return [{ ...pathOf(mount.source), target: mount.target, ...defined({ send }), ...(files !== undefined && { files }) }]
+    const send = inlineFiles?.hasDirectory === false ? true : (details.send ?? declared['x-skein-send'])
+    const files = inlineFiles && (details.files ?? null)
+    return [{ ...pathOf(mount.source), target: mount.target, ...omitUndefined({ send }), ...(files !== undefined && { files }) }]
   })
   const code = declared['x-skein-files']
   if (code === undefined) return paths
   const at = fieldAt(field, 'x-skein-files')
-  const files = enclosure && enclosedAt(code, enclosure, at, diagnostics)
-  if (enclosure !== undefined && files === undefined)
+  const files = inlineFiles && enclosedAt(code, inlineFiles, at, diagnostics)
+  if (inlineFiles !== undefined && files === undefined)
     recordError(at, `${code} cannot be read (${notEnclosedMessage})`, diagnostics)
-  return [...paths, { ...pathOf(code), ...(enclosure && { files: files ?? null }) }]
+  return [...paths, { ...pathOf(code), ...(inlineFiles && { files: files ?? null }) }]
 }
 
 /** The file at a path, or the files below it. */
 function enclosedAt(
   path: string,
-  { root, files }: Enclosure,
+  { root, files }: InlineFiles,
   at: Place,
   diagnostics: Diagnostics,
 ): NonNullable<StackPath['files']> | undefined {

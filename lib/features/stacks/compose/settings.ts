@@ -5,14 +5,14 @@ import { SkeinError } from '../../../base/errors.js'
 import { dirname, resolve } from '../../../base/paths.js'
 import type { Note } from '../../../model/stacks/note.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
-import { type Content, Contents, type ReadFile } from './source/contents.js'
 import { readLaterEnvText, settingsAmong, valuesOf } from './source/env-file.js'
 import { readEnvOption, warningsOf } from './source/env-option.js'
 import { type Environment, InterpolationError, valueIn } from './source/interpolate.js'
+import { type FileContent, type ReadFile, ReferencedFiles } from './source/referenced-files.js'
 import { Variables } from './source/variables.js'
 
 /** The caller's settings for a project. */
-export interface Request {
+export interface ProjectRequest {
   /** Without them, `search` finds the files. */
   readonly files: readonly string[] | undefined
   readonly env: Environment
@@ -23,16 +23,16 @@ export interface Request {
   readonly envFiles?: readonly string[] | undefined
   /** The value of `--project-directory`. */
   readonly projectDir?: string | undefined
-  readonly search?: Search | undefined
+  readonly search?: FileSearch | undefined
 }
 
-export interface Search {
+export interface FileSearch {
   exists(path: string): boolean
   /** The command is `skein compose`, which knows only Compose's file names. */
   readonly isCompose: boolean
 }
 
-export interface Settings {
+export interface ProjectSettings {
   readonly files: readonly string[]
   /** Absolute; relative paths start here. */
   readonly dir: string
@@ -52,10 +52,10 @@ const stackStems = ['stack', 'docker-stack']
 const composeNames = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml']
 const overrideNames = composeStems.flatMap((stem) => [`${stem}.override.yml`, `${stem}.override.yaml`])
 
-type Load = (path: string) => Promise<Content>
+type Load = (path: string) => Promise<FileContent>
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export async function settingsOf(request: Request, dialect: StackMode, load: Load): Promise<Settings> {
+export async function settingsOf(request: ProjectRequest, dialect: StackMode, load: Load): Promise<ProjectSettings> {
   const { cwd, projectDir } = request
   const early = await earlySettingsOf(request, dialect, load)
   const files = request.files ?? (await foundFiles(request, dialect, early.setting))
@@ -68,7 +68,7 @@ export async function settingsOf(request: Request, dialect: StackMode, load: Loa
 }
 
 /** What is known before any stack file is found. `setting` looks up one of the COMPOSE_ variables. */
-export async function earlySettingsOf(request: Request, dialect: StackMode, load: Load) {
+export async function earlySettingsOf(request: ProjectRequest, dialect: StackMode, load: Load) {
   const { cwd, env: shell, projectDir, files: [first] = [] } = request
   const listed = dialect === 'compose' && shell.COMPOSE_ENV_FILES ? shell.COMPOSE_ENV_FILES.split(',') : []
   const envFiles = request.envFiles ?? listed
@@ -80,7 +80,7 @@ export async function earlySettingsOf(request: Request, dialect: StackMode, load
   const setting = async (name: string): Promise<string | undefined> => {
     if (!hasDotEnv || valueIn(env, name) !== undefined) return valueIn(env, name)
     const path = resolve(dir, '.env')
-    const contents = new Contents(new Map([[path, await load(path)]]))
+    const contents = new ReferencedFiles(new Map([[path, await load(path)]]))
     try {
       return new Variables(env, { paths: [path], contents }).lookUp(name)
     } catch (error) {
@@ -102,7 +102,7 @@ function isDotEnvDisabled({ COMPOSE_DISABLE_ENV_FILE: text }: Environment): bool
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'env-file', got: text })
 }
 
-async function readEnvOptions(files: readonly string[], { cwd, env, read }: Request, dialect: StackMode) {
+async function readEnvOptions(files: readonly string[], { cwd, env, read }: ProjectRequest, dialect: StackMode) {
   let vars: Environment = {}
   let warnings: readonly Note[] = []
   for (const file of files) {
@@ -131,7 +131,7 @@ async function readEnvOptions(files: readonly string[], { cwd, env, read }: Requ
 
 /** COMPOSE_FILE, or the files with the usual names in the nearest directory that has any. */
 async function foundFiles(
-  { cwd, env: shell, projectDir = '.', search }: Request,
+  { cwd, env: shell, projectDir = '.', search }: ProjectRequest,
   dialect: StackMode,
   setting: (name: string) => Promise<string | undefined>,
 ): Promise<readonly string[]> {
@@ -158,7 +158,7 @@ async function foundFiles(
 }
 
 /** The main file of a directory and its override. For Swarm the two have the same stem. */
-function filesIn(dir: string, dialect: StackMode, { exists, isCompose }: Search): readonly string[] | undefined {
+function filesIn(dir: string, dialect: StackMode, { exists, isCompose }: FileSearch): readonly string[] | undefined {
   const withStem = (stem: string) => [stem, `${stem}.override`].map((name) => [`${name}.yaml`, `${name}.yml`])
   const choices = [
     ...(dialect === 'compose' ? [[composeNames, overrideNames]] : composeStems.map(withStem)),

@@ -7,11 +7,11 @@ import { type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
 import { secretsOfRoutes } from '../../../model/traffic/http-route.js'
 import { pathTo } from '../../../model/validate.js'
 import { type Diagnostics, emptyDiagnostics, recordError } from './diagnostics.js'
-import { enclosedBuild } from './enclosure.js'
-import { type Field, readMap, readText, wrong } from './fields.js'
+import { readMap, readText, reportUnexpected, type YamlField } from './fields.js'
+import { enclosedBuild } from './inline-files.js'
 import { knownTopLevelKeys } from './keys.js'
-import { choiceOf, defined, fieldAt } from './readers.js'
-import type { Reading } from './reading.js'
+import type { ParseContext } from './parse-context.js'
+import { choiceOf, fieldAt, omitUndefined } from './readers.js'
 import { pathsOf } from './sending.js'
 import { checkSpec } from './service/check-spec.js'
 import type { FileContext } from './service/file-context.js'
@@ -21,10 +21,10 @@ import { withRelations } from './service/relations.js'
 import { driverChooser, readService, serviceName } from './service/service.js'
 import { specOf } from './service/service-spec.js'
 import { readStackVolumes } from './service/volumes.js'
-import { OverBudget } from './source/budget.js'
-import { Contents } from './source/contents.js'
+import { OverBudgetError } from './source/budget.js'
 import type { Environment } from './source/interpolate.js'
-import { LineBook } from './source/line-book.js'
+import { LineIndex } from './source/line-index.js'
+import { ReferencedFiles } from './source/referenced-files.js'
 import { entryOf } from './source/source.js'
 import type { SourceMap } from './source/source-tree.js'
 import type { StackText } from './source/stack-source.js'
@@ -59,7 +59,7 @@ export interface ParsedStack {
   readonly leftOut: readonly string[]
   readonly diagnostics: Diagnostics
   /** Finds the file of a note's line. */
-  readonly lines: LineBook
+  readonly lines: LineIndex
 }
 
 /**
@@ -80,7 +80,7 @@ export function parseStack(
 > & {
   readonly findings: Omit<Diagnostics, 'budget'>
 } {
-  const contents = new Contents()
+  const contents = new ReferencedFiles()
   const { services, builds, secrets, configs, networks, diagnostics } = readStack([{ file: '', text }], {
     dialect: 'swarm',
     stack,
@@ -107,26 +107,26 @@ export function readStack(texts: readonly StackText[], input: StackContext): Par
     networks: [],
     leftOut: [],
     diagnostics: emptyDiagnostics(),
-    lines: new LineBook(),
+    lines: new LineIndex(),
   }
   try {
     return readWithinBudget(texts, input, unread)
   } catch (error) {
-    if (!(error instanceof OverBudget)) throw error
+    if (!(error instanceof OverBudgetError)) throw error
     input.contents.wanted.clear()
     return { ...unread, diagnostics: { ...emptyDiagnostics(), problems: [{ ...error.location, why: error.message }] } }
   }
 }
 
-/** @throws {OverBudget} */
+/** @throws {OverBudgetError} */
 function readWithinBudget(texts: readonly StackText[], input: StackContext, unread: ParsedStack): ParsedStack {
-  const { dir, home, enclosure, variables, contents, drivers, containers } = input
+  const { dir, home, inlineFiles, variables, contents, drivers, containers } = input
   const { diagnostics, lines } = unread
   const reading = { dialect: input.dialect, variables, contents, diagnostics, lines }
   const { stack, source, inactive } = readProject(texts, input, reading)
   let parsed: ParsedStack = { ...unread, name: stack, source, leftOut: [...inactive].map((key) => serviceName(stack, key)) }
   if (source === undefined) return parsed
-  const base = { dialect: input.dialect, stack, dir, home, enclosure, variables, contents, lines }
+  const base = { dialect: input.dialect, stack, dir, home, inlineFiles, variables, contents, lines }
   const secrets = readStackPayloads(source, 'secret', base, diagnostics)
   const configs = readStackPayloads(source, 'config', base, diagnostics)
   const networks = readStackNetworks(source, stack, diagnostics)
@@ -144,14 +144,14 @@ function readWithinBudget(texts: readonly StackText[], input: StackContext, unre
     { path: '', line: 1, source },
     {
       version: (field) => {
-        if (field.source.kind !== 'scalar') wrong(field, 'a text', diagnostics)
+        if (field.source.kind !== 'scalar') reportUnexpected(field, 'a text', diagnostics)
       },
       name: (field) => checkStackName(readText(field, diagnostics), field, stack, reading),
       services: (field) => {
         parsed = { ...parsed, ...readServices(without(inactive, field, diagnostics), context, diagnostics) }
       },
       'x-skein-mode': (field) => {
-        parsed = { ...parsed, ...defined({ mode: choiceOf(...stackModes)(field, diagnostics) }) }
+        parsed = { ...parsed, ...omitUndefined({ mode: choiceOf(...stackModes)(field, diagnostics) }) }
       },
       secrets: readAlready,
       configs: readAlready,
@@ -178,8 +178,8 @@ function readWithinBudget(texts: readonly StackText[], input: StackContext, unre
 
 interface StackContext
   extends ProjectContext,
-    Pick<Reading, 'dialect' | 'variables' | 'contents'>,
-    Pick<FileContext, 'home' | 'enclosure' | 'drivers' | 'containers'> {}
+    Pick<ParseContext, 'dialect' | 'variables' | 'contents'>,
+    Pick<FileContext, 'home' | 'inlineFiles' | 'drivers' | 'containers'> {}
 
 function networksUsed(services: readonly ServiceSpec[], { stack, networks }: FileContext): readonly StackNetwork[] {
   const used = new Set(services.flatMap(({ task }) => task.networks ?? []))
@@ -195,25 +195,30 @@ function networksUsed(services: readonly ServiceSpec[], { stack, networks }: Fil
     )
 }
 
-function without(inactive: ReadonlySet<string>, services: Field, diagnostics: Diagnostics): Field {
+function without(inactive: ReadonlySet<string>, services: YamlField, diagnostics: Diagnostics): YamlField {
   const { source } = services
   if (source.kind !== 'map') return services
   if (source.entries.length === 0) recordError(services, 'expected a map of services, and it is empty', diagnostics)
   return { ...services, source: { ...source, entries: source.entries.filter(({ key }) => !inactive.has(key)) } }
 }
 
-function checkStackName(name: string | undefined, { path, line }: Field, stack: string, { dialect, diagnostics }: Reading): void {
+function checkStackName(
+  name: string | undefined,
+  { path, line }: YamlField,
+  stack: string,
+  { dialect, diagnostics }: ParseContext,
+): void {
   if (name === undefined || name === stack || (dialect === 'compose' && name.toLowerCase() === stack)) return
   diagnostics.warnings.push({ path, line, why: `the stack is deployed as ${stack}; this name is not used` })
 }
 
 function readServices(
-  field: Field,
+  field: YamlField,
   context: FileContext,
   diagnostics: Diagnostics,
 ): Pick<ParsedStack, 'services' | 'builds' | 'paths' | 'routedByLabels' | 'secrets'> {
   if (field.source.kind !== 'map')
-    return wrong(field, 'a map of services', diagnostics) ?? { services: [], builds: [], secrets: [] }
+    return reportUnexpected(field, 'a map of services', diagnostics) ?? { services: [], builds: [], secrets: [] }
   const { entries } = field.source
   const driverOf = driverChooser(
     entries.map(({ value }) => value),
@@ -242,9 +247,9 @@ function readServices(
   const builds = read.flatMap(({ name, field: at, declared: { build, image } }) => {
     if (build === undefined) return []
     const planned = { ...build, service: name, hasImage: image !== undefined }
-    return context.enclosure === undefined
+    return context.inlineFiles === undefined
       ? planned
-      : (enclosedBuild(planned, fieldAt(at, 'build'), context.enclosure, diagnostics) ?? [])
+      : (enclosedBuild(planned, fieldAt(at, 'build'), context.inlineFiles, diagnostics) ?? [])
   })
   const used = new Set(services.flatMap(({ routes }) => secretsOfRoutes(routes)))
   const secrets = [...middlewares.secrets.values()].filter(({ name }) => used.has(name))

@@ -3,15 +3,15 @@
 import type { PayloadKind } from '../../../model/data/payload.js'
 import type { StackOutline, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
-import type { DialectOptions } from './choose-reading.js'
-import type { Field } from './fields.js'
+import type { DialectOptions } from './choose-dialect.js'
+import type { YamlField } from './fields.js'
 import { outlineProject } from './load.js'
-import { accepted, originFrom, readPayload, type Supply } from './load-from.js'
+import { originFrom, outlineOrThrow, readPayload, type StackInputs } from './load-from.js'
 import { fieldAt } from './readers.js'
 import type { DesiredPayload } from './service/payloads.js'
 import { serviceName } from './service/service.js'
 import { entryOf } from './source/source.js'
-import type { Source, SourceMap } from './source/source-tree.js'
+import type { SourceMap, SourceNode } from './source/source-tree.js'
 
 type Origin = { readonly file: string } | { readonly variable: string }
 
@@ -42,13 +42,13 @@ const keysOfPath: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** @throws {SkeinError} as `loadStack` */
-export async function surveyStack(supply: Supply, dialectOptions: DialectOptions): Promise<StackSurvey> {
+export async function surveyStack(inputs: StackInputs, dialectOptions: DialectOptions): Promise<StackSurvey> {
   const destination = async () => ({ hasEngine: true, running: [] })
-  const { parsed, outline: stack } = await outlineProject({ ...supply, destination }, dialectOptions)
+  const { parsed, outline: stack } = await outlineProject({ ...inputs, destination }, dialectOptions)
   const configs = new Map<string, Uint8Array>()
   for (const desired of parsed.configs)
-    configs.set(desired.name, (await readPayload('config', desired, parsed.diagnostics, supply.read)).data)
-  accepted(parsed) // throws if a config could not be read
+    configs.set(desired.name, (await readPayload('config', desired, parsed.diagnostics, inputs.read)).data)
+  outlineOrThrow(parsed) // throws if a config could not be read
   const root = { path: '', line: 1, source: parsed.source as SourceMap }
   const section = fieldAt(root, 'services')
   const services = new Map(entriesOf(section.source).map(({ key }) => [serviceName(stack.name, key), fieldAt(section, key)]))
@@ -73,22 +73,22 @@ export async function surveyStack(supply: Supply, dialectOptions: DialectOptions
   }
 }
 
-function originOf({ from, at }: DesiredPayload, root: Field): Origin[] {
+function originOf({ from, at }: DesiredPayload, root: YamlField): Origin[] {
   if (from.type === 'file') return [{ file: from.path }]
   const [, section = '', key] = /^(secrets|configs)\.(.+)\.environment$/.exec(at.path) ?? []
   const source = key === undefined ? undefined : within(root, [section, key, 'environment'])?.source
   return source?.kind === 'scalar' && /^[A-Za-z_]\w*$/.test(source.text) ? [{ variable: source.text }] : []
 }
 
-function within(field: Field, [key, ...rest]: readonly string[]): Field | undefined {
+function within(field: YamlField, [key, ...rest]: readonly string[]): YamlField | undefined {
   if (key === undefined) return field
   return entryOf(field.source, key) && within(fieldAt(field, key), rest)
 }
 
-function entriesOf(source: Source): SourceMap['entries'] {
+function entriesOf(source: SourceNode): SourceMap['entries'] {
   return source.kind === 'map' ? source.entries : []
 }
 
-function textsOf(source: Source | undefined): readonly string[] {
+function textsOf(source: SourceNode | undefined): readonly string[] {
   return source?.kind === 'list' ? source.items.flatMap((item) => (item.kind === 'scalar' ? item.text : [])) : []
 }

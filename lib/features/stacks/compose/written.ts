@@ -6,10 +6,10 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { isShortBind } from './sending.js'
 import { serviceName } from './service/service.js'
 import { entryOf, isNothing } from './source/source.js'
-import type { Source } from './source/source-tree.js'
+import type { SourceNode } from './source/source-tree.js'
 
 /** Undefined for a file without containers, which Compose cannot run. */
-export function writtenIn(root: Source, stack: string, specs: readonly ServiceSpec[]): Stack['written'] {
+export function writtenIn(root: SourceNode, stack: string, specs: readonly ServiceSpec[]): Stack['written'] {
   const section = entryOf(root, 'services')?.value
   const entries = section?.kind === 'map' ? section.entries : []
   const tasks = new Map(specs.map(({ name, task }) => [name, task]))
@@ -24,7 +24,7 @@ export function writtenIn(root: Source, stack: string, specs: readonly ServiceSp
   return { isPlain: !entries.some(({ value }) => entryOf(value, 'deploy')) && !hasExtension(root), containers }
 }
 
-function hasExtension(root: Source): boolean {
+function hasExtension(root: SourceNode): boolean {
   // Aliases share values, so a walk that repeats them could take exponential time.
   const found = new Set([root])
   for (const source of found) {

@@ -14,9 +14,9 @@ import type { ClosedSetting } from '../../../protocol/contract/namespaces.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { type DeployPlan, namespaceLabel } from '../compose/deploy-plan.js'
 import { invalidStackError, originOf } from '../compose/load-from.js'
-import type { Setting } from '../compose/locations.js'
+import type { SettingRef } from '../compose/locations.js'
+import { isInside, writablePaths } from './path-uploads.js'
 import type { PayloadPlan } from './payloads.js'
-import { isInside, writablePaths } from './travel.js'
 
 interface Writes extends Pick<Stack, 'networks'> {
   readonly stack: Stack
@@ -90,7 +90,7 @@ async function problemsInNamespace(flow: Workflow, writes: Writes): Promise<read
   return await flow.cluster.namespaces.check(change, flow.call).catch((error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) throw error
     const [kind, name = ''] = error.detail.subject.split(' ')
-    const location = origin?.locationOf({ kind: kind as Setting['kind'], name, path: '' })
+    const location = origin?.locationOf({ kind: kind as SettingRef['kind'], name, path: '' })
     const where = location === undefined ? '' : `${basename(location.file)}:${location.line}  `
     const hint = kind === 'secret' || kind === 'config' ? earlierValues(kind, writes[`${kind}s`]) : ''
     throw new SkeinError(error.code, `${where}${error.message}${hint}; nothing was changed`, error.detail)

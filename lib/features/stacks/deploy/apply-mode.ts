@@ -22,10 +22,17 @@ import { formatClaim } from '../../../model/traffic/port.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { originOf } from '../compose/load-from.js'
+import { bindsOf, isBound, isMounted, type ModeContext, recordedHostOf } from '../mode/context.js'
 import { rejectStaleFolders, rejectSwitchedData } from '../mode/hidden-data.js'
-import { durableRedirects, isTemporary, lostWithNode, projectRedirects, type Redirect, redirected } from '../mode/node-paths.js'
+import {
+  durableRedirects,
+  isTemporary,
+  lostWithNode,
+  type PathRedirect,
+  projectRedirects,
+  redirectPaths,
+} from '../mode/node-paths.js'
 import { differencesOf, inComposeMode, portsOf } from '../mode/rules.js'
-import { bindsOf, isBound, isMounted, recordedHostOf, type Site } from '../mode/site.js'
 import { chooseMode, chooseStackHost, rejectHiddenData } from '../mode/stack-host.js'
 import { configTextsOf } from '../swarm/config-texts.js'
 import { swarmDifferencesOf, swarmRemarks } from '../swarm/differences.js'
@@ -71,26 +78,26 @@ export async function applyMode(
     running.some((spec) => modeOfService(spec) !== mode) ||
     inputStack.paths?.some(({ path, target }) => target !== undefined && (namespace !== undefined || isTemporary(path)))
   const found = needsSite ? await readSite(flow, inputStack, running) : { hosts: [], running, volumes: [] }
-  const site = { ...found, isDown: running.length === removed.length }
+  const context = { ...found, isDown: running.length === removed.length }
   const { stack, retained, sent, isOnNode } = translates
-    ? translated(inputStack, site)
-    : { stack: inputStack, retained: [], sent: [], isOnNode: site.hosts.some(({ isCaller }) => isCaller) }
+    ? translated(inputStack, context)
+    : { stack: inputStack, retained: [], sent: [], isOnNode: context.hosts.some(({ isCaller }) => isCaller) }
   const active = current.flatMap(({ name, stopped }) => (stopped ? [] : name))
   const files = await planFiles(flow, stack, all, translates && isOnNode ? { active } : undefined)
   const isHostFolder = (path: string): boolean =>
-    isBound(path, site) ||
+    isBound(path, context) ||
     (translates &&
-      (isMounted(path, site) || (isOnNode && stack.paths?.some((each) => each.path === path && each.send === false) === true)))
+      (isMounted(path, context) || (isOnNode && stack.paths?.some((each) => each.path === path && each.send === false) === true)))
   const placed = files.services.map((spec) =>
     namespace === undefined || o.isRollback ? spec : withDataInVolumes(flow, stack, spec, current, isHostFolder),
   )
-  const moved = isOnNode ? [] : durableRedirects({ ...stack, services: placed }, site, namespace)
-  const services = redirected(placed, moved)
-  rejectSwitchedData(inputStack.name, services, site)
-  const differences = translates || isUndecided ? differencesOf(inputStack, site, services) : []
+  const moved = isOnNode ? [] : durableRedirects({ ...stack, services: placed }, context, namespace)
+  const services = redirectPaths(placed, moved)
+  rejectSwitchedData(inputStack.name, services, context)
+  const differences = translates || isUndecided ? differencesOf(inputStack, context, services) : []
   const fromSwarm = mode === 'swarm' ? await compareWithSwarm(inputStack, o.isPlan ? [] : current.map(({ spec }) => spec)) : []
   const remarks = [
-    ...modeRemarks(inputStack.name, services, site, differences),
+    ...modeRemarks(inputStack.name, services, context, differences),
     ...swarmRemarks(inputStack.name, fromSwarm),
     ...notesOn(retained, (to) => `is not sent: the stack mounts ${to} on its node; edit it there, or set \`x-skein-send: true\``),
     ...notesOn(sent, (to) => `is uploaded, because the stack's new node lacks ${to}`),
@@ -111,27 +118,29 @@ async function rejectLowLevel(flow: Workflow): Promise<void> {
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 
-function translated(inputStack: Stack, site: Site) {
+function translated(inputStack: Stack, context: ModeContext) {
   const { file, paths = [] } = inputStack
   const isText = file !== '-' && !isAbsolute(file)
-  const stackHost = chooseStackHost(inputStack, site, isText ? undefined : (originOf(inputStack)?.dir ?? dirname(file)))
+  const stackHost = chooseStackHost(inputStack, context, isText ? undefined : (originOf(inputStack)?.dir ?? dirname(file)))
   const isOnNode = stackHost.host.isCaller && !isText
-  if (isText) rejectTextOverFolders(inputStack, site)
-  const onNode = isOnNode || isText || stackHost.dir === undefined ? [] : projectRedirects(inputStack, site, stackHost.dir)
+  if (isText) rejectTextOverFolders(inputStack, context)
+  const onNode = isOnNode || isText || stackHost.dir === undefined ? [] : projectRedirects(inputStack, context, stackHost.dir)
   const declined = paths.filter(({ send }) => send === false).map(({ path }) => path)
-  const sent = lostWithNode(onNode, site, stackHost).filter(({ path }) => !declined.includes(path) && existsSync(localPath(path)))
+  const sent = lostWithNode(onNode, context, stackHost).filter(
+    ({ path }) => !declined.includes(path) && existsSync(localPath(path)),
+  )
   const retained = onNode.filter((each) => !sent.includes(each))
   const others = paths
     .filter(({ path, target }) => target === undefined || !retained.some((each) => each.path === path))
     .map((each) => (sent.some(({ path }) => path === each.path) ? { ...each, send: true } : each))
-  const composed = inComposeMode({ ...inputStack, services: redirected(inputStack.services, retained) }, site, stackHost)
+  const composed = inComposeMode({ ...inputStack, services: redirectPaths(inputStack.services, retained) }, context, stackHost)
   const stack = onNode.length === 0 ? composed : { ...composed, paths: others }
-  if (isOnNode) rejectStaleFolders(stack, site)
+  if (isOnNode) rejectStaleFolders(stack, context)
   return { stack, retained, sent, isOnNode }
 }
 
 /** A text cannot reach the project directory on the node, unless its caller names that directory. */
-function rejectTextOverFolders({ name: stack, paths = [] }: Stack, { running }: Site): void {
+function rejectTextOverFolders({ name: stack, paths = [] }: Stack, { running }: ModeContext): void {
   const lines = paths.flatMap(({ service, target, path, name }) =>
     running
       .filter((spec) => spec.name === service && spec.labels?.[modeLabels.dir] !== undefined)
@@ -145,7 +154,7 @@ function rejectTextOverFolders({ name: stack, paths = [] }: Stack, { running }: 
 function modeRemarks(
   stack: string,
   specs: readonly ServiceSpec[],
-  { running, hosts }: Site,
+  { running, hosts }: ModeContext,
   differences: readonly ComposeDifference[],
 ): readonly Remark[] {
   const details = differences.map(({ text }) => text)
@@ -163,7 +172,7 @@ function modeRemarks(
   return details.length === 0 ? [] : [{ type: 'note', about: 'mode', text, details: [...details, advice] }]
 }
 
-function notesOn(redirects: readonly Redirect[], describe: (to: string) => string): readonly Remark[] {
+function notesOn(redirects: readonly PathRedirect[], describe: (to: string) => string): readonly Remark[] {
   return [...new Set(redirects.map(({ name, to }) => `./${name} ${describe(to)}`))].map((text) => ({
     type: 'note',
     about: 'files',

@@ -32,7 +32,7 @@ import { checkDeployOptions, planOptions } from './options.js'
 import { removeOutdated } from './payloads.js'
 import { diffOf, versionOf } from './plan.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
-import { discardContainers, recreate } from './recreate.js'
+import { discardContainers, recreateService } from './recreate.js'
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
 import { runOnLeader } from './submit.js'
@@ -266,7 +266,7 @@ async function carryOut(
   const conflict = hasChanges && o.wait ? await release.conflict() : undefined
   if (conflict !== undefined) throw conflict
   for (const name of prepared.recreated) {
-    record.outcomes.add(await recreate(flow, name, prepared.discarded, release.aside))
+    record.outcomes.add(await recreateService(flow, name, prepared.discarded, release.aside))
     record.recreated.push(name)
     if (o.wait) await record.outcomes.wait((service) => (service.name === name ? goalAfter('restart', service) : undefined))
   }

@@ -8,7 +8,7 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import type { StackChange } from '../../../protocol/contract/releases.js'
 import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from '../../../protocol/contract/stacks.js'
-import { defined } from '../compose/readers.js'
+import { omitUndefined } from '../compose/readers.js'
 import { leaderRunsReleases } from '../releases.js'
 import { intentOf } from './intent.js'
 import { checkPlanOptions, planOptions } from './options.js'
@@ -63,7 +63,7 @@ export function diffOf(prepared: PreparedDeploy): StackDiff {
           kind: 'network',
           action: 'create',
           name: network.name,
-          ...defined({ subnet: prepared.subnets.get(network.name) }),
+          ...omitUndefined({ subnet: prepared.subnets.get(network.name) }),
         }) as const,
     ),
     ...(['secret', 'config'] as const).flatMap((kind) => [

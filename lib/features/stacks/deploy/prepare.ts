@@ -21,7 +21,7 @@ import type { Remark } from '../../../protocol/contract/waiting.js'
 import { accessWarnings } from '../access-warnings.js'
 import { type DeployPlan, deployPlan, orphansOf } from '../compose/deploy-plan.js'
 import { withGenerations } from '../compose/generations.js'
-import { defined } from '../compose/readers.js'
+import { omitUndefined } from '../compose/readers.js'
 import { inStartOrder } from '../compose/service/relations.js'
 import { rejectLostRoutes } from '../compose/traefik/withheld-routes.js'
 import { outdatedImages, withKnownImages } from '../images/known.js'
@@ -44,7 +44,7 @@ import { type PayloadPlan, planPayloads } from './payloads.js'
 import { toDiscard, toRecreate, withAnonymousVolumes } from './recreate.js'
 import { rejectUnsupportedOnRemote } from './remote.js'
 import { admitSecondWriters } from './second-writers.js'
-import { rejectConflicts, select, withoutAbsentDependencies } from './selection.js'
+import { rejectConflicts, selectServices, withoutAbsentDependencies } from './selection.js'
 import { planStopped } from './stopped.js'
 
 export interface PreparedDeploy extends AppliedMode {
@@ -106,7 +106,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     )
   const memory = await readMemory(flow, files.name)
   const fullStack = withKnownImages(files, memory, { pull, build })
-  const { stack: inputStack, named, isPartial } = select(fullStack, o)
+  const { stack: inputStack, named, isPartial } = selectServices(fullStack, o)
   if (isPartial && !o.isOneOff) rejectPartialDuring(inputStack.name, memory.unfinished)
   if (!o.isRollback) rejectNewTemplates(inputStack, [...current.map(({ spec }) => spec), ...memory.removed])
   const secrets = await planPayloads(flow, 'secret', inputStack, current, o)
@@ -287,7 +287,7 @@ function withoutRouteOptions(
   if (isLimited && !before?.routes?.length) return { spec, without: ["routes, because Traefik's labels give them a rateLimit"] }
   if (isLimited || level >= 5) return { spec: inputSpec, without: [] }
   if (routes.some(isGuarded)) return { spec, without: ["routes, because Traefik's labels set access rules on them"] }
-  const older = routes.map(({ host, path, port, stripPath, tls }) => defined({ host, path, port, stripPath, tls }))
+  const older = routes.map(({ host, path, port, stripPath, tls }) => omitUndefined({ host, path, port, stripPath, tls }))
   const options = new Set(routes.flatMap((route, at) => Object.keys(route).filter((key) => !(key in (older[at] as Route)))))
   return { spec: { ...spec, routes: older }, without: options.size === 0 ? [] : [`the route options ${[...options].join(', ')}`] }
 }

@@ -11,9 +11,9 @@ import { findLevel } from '../../../model/level.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { composeModeLevel } from '../../../model/stacks/stack-mode.js'
-import { type Host, projectSourcesOf, type Site } from '../mode/site.js'
+import { type ModeContext, projectSourcesOf, type SurveyedHost } from '../mode/context.js'
 
-export async function readSite(flow: Workflow, stack: Stack, running: readonly ServiceSpec[]): Promise<Site> {
+export async function readSite(flow: Workflow, stack: Stack, running: readonly ServiceSpec[]): Promise<ModeContext> {
   const hasMounts = [...stack.services, ...running].some(({ task }) => task.mounts !== undefined)
   const [hosts, volumes] = await Promise.all([
     readHosts(flow, stack, running),
@@ -27,7 +27,7 @@ export async function readHosts(
   flow: Workflow,
   { name, services, networks: own, paths }: Pick<Stack, 'name' | 'services' | 'networks' | 'paths'>,
   running: readonly ServiceSpec[] = [],
-): Promise<readonly Host[]> {
+): Promise<readonly SurveyedHost[]> {
   const mounts = services.flatMap(({ task }) => task.mounts ?? [])
   const named = mounts.flatMap((mount) => ((mount.type === 'bind' || mount.type === 'volume') && mount.source) || [])
   const sources = [...new Set([...named, ...projectSourcesOf(running)])]

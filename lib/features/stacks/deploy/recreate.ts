@@ -72,7 +72,12 @@ export async function discardContainers(
 }
 
 /** A failing service has got a new container since `discardContainers`, and a restart alone would start that one again. */
-export async function recreate(flow: Workflow, service: string, discarded: readonly Service[], call: Call): Promise<Service> {
+export async function recreateService(
+  flow: Workflow,
+  service: string,
+  discarded: readonly Service[],
+  call: Call,
+): Promise<Service> {
   const own = discarded.filter(({ name }) => name === service)
   await discard(flow, own)
   return await restartQuietly(flow, service, call)
@@ -85,7 +90,7 @@ async function discard(flow: Workflow, services: readonly Service[]): Promise<bo
   return true
 }
 
-/** A restart warns if it replaces a container, which is the purpose of `recreate`. */
+/** A restart warns if it replaces a container, which is the purpose of `recreateService`. */
 function restartQuietly({ cluster }: Workflow, service: string, call: Call): Promise<Service> {
   return cluster.services.restart(service, { ...call, onWarning: () => undefined })
 }

@@ -17,7 +17,7 @@ export interface SelectionOptions {
   readonly dependencies?: boolean | undefined
 }
 
-export interface Selection {
+export interface ServiceSelection {
   /** The services that the caller has named, or else all. */
   readonly named: readonly string[]
   /** The stack with only those services and their dependencies. The others are in `leftOut`. */
@@ -36,7 +36,7 @@ function isText(value: unknown): boolean {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-export function select(fullStack: Stack, { services: refs, dependencies = true }: SelectionOptions): Selection {
+export function selectServices(fullStack: Stack, { services: refs, dependencies = true }: SelectionOptions): ServiceSelection {
   const specs = new Map(fullStack.services.map((spec) => [spec.name, spec]))
   const named = refs === undefined ? [...specs.keys()] : membersNamed(fullStack.name, refs, [...specs.keys()])
   const chosen = new Set(named)

@@ -7,11 +7,11 @@ import { memoryOf, type StackMode } from '../../../model/stacks/stack-mode.js'
 import { invalidOption, rejectUnknownOptions } from '../../../protocol/contract/call-options.js'
 import type { StackFromFiles, StackFromText, StackSource } from '../../../protocol/contract/stacks.js'
 import { deployedIn } from '../compose/deployed.js'
-import { supplyOf } from '../compose/load.js'
-import type { Supply } from '../compose/load-from.js'
+import { stackInputsOf } from '../compose/load.js'
+import type { StackInputs } from '../compose/load-from.js'
 import { checkVariables, withProfiles } from '../compose/load-options.js'
-import { loadProject, settled } from '../compose/load-project.js'
-import { supplyOfText } from '../compose/load-text.js'
+import { loadProject, stackForMode } from '../compose/load-project.js'
+import { stackInputsOfText } from '../compose/load-text.js'
 import { readMemory } from '../memory.js'
 
 const loadedLists = ['services', 'builds', 'secrets', 'configs', 'networks', 'leftOut', 'notHonoured', 'warnings'] as const
@@ -42,7 +42,7 @@ export async function loadSource(
   if (loaded !== undefined) {
     rejectUnknownOptions(call, source, ['loaded'])
     if (typeof loaded?.name === 'string' && loadedLists.every((key) => Array.isArray(loaded[key])))
-      return warned(reportMode(flow, loaded, await settled(loaded, mode, deployed)))
+      return warned(reportMode(flow, loaded, await stackForMode(loaded, mode, deployed)))
     throw invalidOption('loaded', `${call}: loaded: expected what loadStack or loadStackText of skein/compose returns`, undefined)
   }
   rejectUnknownOptions(call, source, [
@@ -53,15 +53,15 @@ export async function loadSource(
     ...(text === undefined ? ['file', 'cwd'] : ['text', 'files', 'dir']),
   ])
   const options = { env: withProfiles(call, checkVariables(call, env), profiles), nodes, services, enable }
-  const load = (supply: Supply) => loadProject(supply, { mode, reading }, deployed).then(warned)
+  const load = (inputs: StackInputs) => loadProject(inputs, { mode, reading }, deployed).then(warned)
   if (text !== undefined)
-    return await load(supplyOfText(text, { ...options, stack: name as string, files: input.files, dir: input.dir }))
+    return await load(stackInputsOfText(text, { ...options, stack: name as string, files: input.files, dir: input.dir }))
   const { cwd = '.' } = input
   const files = [file].flat()
   if (typeof cwd !== 'string') throw invalidOption('cwd', `${call}: cwd: expected a path`, undefined)
   if (!files.every((each): each is string => typeof each === 'string' && !each.includes('\n')))
     throw invalidOption('file', `${call}: file: expected a path, or a list of paths; give YAML as \`text\``, undefined)
-  return await load(supplyOf(files, { ...options, stack: name, cwd: resolve(cwd) }))
+  return await load(stackInputsOf(files, { ...options, stack: name, cwd: resolve(cwd) }))
 }
 
 /** The caller has seen only the warnings of the reading that it has loaded. */

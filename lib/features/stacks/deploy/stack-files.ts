@@ -15,9 +15,8 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { PlannedFiles, StackEvent } from '../../../protocol/contract/stacks.js'
 import { ignoreFileHint, withCode } from '../../blobs/spec-files.js'
-import { readUpload, reserveUpload, sendUpload, type Upload, withHint } from '../../blobs/upload.js'
+import { type BlobUpload, readUpload, reserveUpload, sendUpload, withHint } from '../../blobs/upload.js'
 import { rejectHiddenData } from '../mode/stack-host.js'
-import { isBelowLevel } from './read-site.js'
 import {
   groupsOf,
   isCopied,
@@ -30,13 +29,14 @@ import {
   sentBefore,
   type UploadContext,
   writablePaths,
-} from './travel.js'
+} from './path-uploads.js'
+import { isBelowLevel } from './read-site.js'
 
 export interface StackFiles {
   readonly services: readonly ServiceSpec[]
   readonly planned: readonly PlannedFiles[]
   /** The uploads that the cluster lacks, or that are new to the service. */
-  readonly uploads: readonly { readonly service: string; readonly upload: Upload }[]
+  readonly uploads: readonly { readonly service: string; readonly upload: BlobUpload }[]
 }
 
 /** What all mounts of one path share. */
@@ -45,11 +45,11 @@ type Sent = Pick<FilesMount, 'source' | 'digest' | 'copy' | 'subpath'>
 /** A deploy that builds is prepared twice. It reads each folder once, and makes each remark once. */
 const memories = new WeakMap<
   object,
-  { readonly uploads: Map<string, Promise<Upload | undefined>>; readonly reported: Set<string> }
+  { readonly uploads: Map<string, Promise<BlobUpload | undefined>>; readonly reported: Set<string> }
 >()
 
 /** A deploy in Compose mode on the stack's own node, where a relative path means that very directory. */
-export interface OnNode {
+export interface OnNodeDeploy {
   /** The names of the services that are neither stopped nor down. */
   readonly active: readonly string[]
 }
@@ -59,7 +59,7 @@ export async function planFiles(
   flow: Workflow,
   stack: Stack,
   running: readonly ServiceSpec[],
-  onNode?: OnNode,
+  onNode?: OnNodeDeploy,
 ): Promise<StackFiles> {
   const plan = new FilesPlan(flow, stack, running, onNode)
   await plan.addMounts()
@@ -88,16 +88,16 @@ class FilesPlan {
   readonly #flow: Workflow
   readonly #stack: Stack
   readonly #running: readonly ServiceSpec[]
-  readonly #onNode: OnNode | undefined
+  readonly #onNode: OnNodeDeploy | undefined
   readonly #memory: NonNullable<ReturnType<(typeof memories)['get']>>
   readonly #specs: Map<string, ServiceSpec>
   readonly #sent = new Map<string, Sent>()
-  readonly #read: { readonly path: string; readonly services: readonly string[]; readonly upload: Upload }[] = []
+  readonly #read: { readonly path: string; readonly services: readonly string[]; readonly upload: BlobUpload }[] = []
   /** The nodes' paths that stand in for paths of this checkout. */
   readonly #nodePaths = new Map<string, string>()
   readonly #staying: PlannedFiles[] = []
 
-  constructor(flow: Workflow, stack: Stack, running: readonly ServiceSpec[], onNode: OnNode | undefined) {
+  constructor(flow: Workflow, stack: Stack, running: readonly ServiceSpec[], onNode: OnNodeDeploy | undefined) {
     this.#onNode = onNode
     this.#flow = flow
     this.#stack = stack
@@ -149,7 +149,7 @@ class FilesPlan {
     const digests = [...new Set(this.#read.map(({ upload }) => upload.digest))]
     const canSend = digests.length > 0 && !(await isBelowLevel(this.#flow, filesLevel))
     const missing = new Set(canSend ? await cluster.blobs.missing(digests, call) : [])
-    const lacks = (name: string, { digest }: Upload): boolean =>
+    const lacks = (name: string, { digest }: BlobUpload): boolean =>
       missing.has(digest) || !digestsOfFiles(this.#running.find((spec) => spec.name === name)?.task ?? {}).includes(digest)
     const planned = this.#read.map(({ path, services, upload }): PlannedFiles => {
       const action = services.some((name) => lacks(name, upload)) ? 'send' : 'none'
@@ -185,7 +185,7 @@ class FilesPlan {
     const before = sentBefore(group, around.running)
     const hasCopy = isWritten && (before?.copy === copy || isCopied(group, around))
     const asItIs = { source, copy, ...(before?.digest !== undefined && { digest: before.digest }) }
-    let upload: Upload | undefined
+    let upload: BlobUpload | undefined
     try {
       upload = await this.#uploadOf(group, 'mount')
     } catch (error) {
@@ -291,7 +291,7 @@ class FilesPlan {
   #uploadOf(
     { path, source, files }: Pick<PathGroup, 'path' | 'source' | 'files'>,
     use: 'mount' | 'code',
-  ): Promise<Upload | undefined> {
+  ): Promise<BlobUpload | undefined> {
     const options = { name: source, use, withheld: use === 'code' ? (this.#stack.withheld ?? []) : [] }
     const { uploads } = this.#memory
     const key = `${use} ${path}`

@@ -1,6 +1,6 @@
 /** `stacks.pull` and `stacks.build`: find the images for a stack's next deploy, and restart nothing. */
 
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
 import { rejectNonBooleans, Workflow } from '../../../control/client/workflow.js'
@@ -15,7 +15,7 @@ import type {
   StackSource,
 } from '../../../protocol/contract/stacks.js'
 import { isPinned } from '../../images/choose-pin.js'
-import { checkServices, select } from '../deploy/selection.js'
+import { checkServices, selectServices } from '../deploy/selection.js'
 import { loadSource } from '../deploy/source.js'
 import { prepareImages, readMemory, rejectWithoutMemory } from '../memory.js'
 import { pinsAtOnceMax, possibleBuilds, withImagePinned, withImagesBuilt } from './resolve.js'
@@ -26,7 +26,7 @@ export async function pullStack(deps: ClientDeps, source: StackSource, o: StackP
   const builtImages = new Set(fullStack.services.flatMap(({ name, task }) => (isBuilder(fullStack, name) ? task.image : [])))
   const unnamed = fullStack.builds.flatMap(({ service, hasImage }) => (hasImage ? [] : service))
   const wanted = selected.services.filter(({ name, task }) => task.image !== undefined && !unnamed.includes(name))
-  const limit = limited(pinsAtOnceMax)
+  const limit = limitConcurrency(pinsAtOnceMax)
   const results = await Promise.all(wanted.map((spec) => limit(() => resolved(flow, spec))))
   const failures = results.flatMap(({ spec, why }) => (why === undefined || builtImages.has(spec.task.image) ? [] : why))
   if (failures.length > 0) {
@@ -64,7 +64,7 @@ export async function buildStack(deps: ClientDeps, source: StackSource, o: Stack
 async function load(flow: Workflow, source: StackSource, services: readonly string[] | undefined) {
   checkServices(flow.name, services)
   const fullStack = await loadSource(flow, source, { enable: services })
-  const { stack: selected } = select(fullStack, { services, dependencies: false })
+  const { stack: selected } = selectServices(fullStack, { services, dependencies: false })
   await rejectWithoutMemory(flow, flow.name)
   return { fullStack, selected }
 }

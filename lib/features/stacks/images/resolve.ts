@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { anySignal } from '../../../base/async/any-signal.js'
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { timerMaxMs } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
@@ -43,7 +43,7 @@ export async function withImagesPinned(
     services.filter((spec) => builds.some(({ service }) => service === spec.name)).map(({ task }) => task.image),
   )
   const running = new Map(current.map(({ name, spec }) => [name, spec]))
-  const limit = limited(pinsAtOnceMax)
+  const limit = limitConcurrency(pinsAtOnceMax)
   return await Promise.all(
     services.map(async (spec) =>
       spec.task.image !== undefined && toBuild.has(spec.task.image)

@@ -9,7 +9,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { bringBackCommand, folderOfCopy } from '../../../model/stacks/folder-copies.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
-import { bindsOf, hostsFor, isMounted, type Site } from './site.js'
+import { bindsOf, hostsFor, isMounted, type ModeContext } from './context.js'
 import { rejectHiddenData } from './stack-host.js'
 
 /**
@@ -17,10 +17,10 @@ import { rejectHiddenData } from './stack-host.js'
  * @param stack In Compose mode.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
-export function rejectStaleFolders({ name: stack, paths = [] }: Stack, site: Site): void {
-  const direct = paths.filter(({ send, path }) => send === false && !isMounted(path, site))
+export function rejectStaleFolders({ name: stack, paths = [] }: Stack, context: ModeContext): void {
+  const direct = paths.filter(({ send, path }) => send === false && !isMounted(path, context))
   const plain = (path: string): string => `${path}/`.replace(/^\.\/+/, '')
-  const copies = site.volumes.flatMap((volume) => {
+  const copies = context.volumes.flatMap((volume) => {
     const folder = volume.isUnchanged ? undefined : folderOfCopy(stack, namedSourceOf(volume.name), volume.namespace)
     const own = paths.filter(({ name }) => folder !== undefined && plain(name) === plain(folder))
     // The tasks keep this copy, or have left it in an earlier deploy.
@@ -28,7 +28,7 @@ export function rejectStaleFolders({ name: stack, paths = [] }: Stack, site: Sit
     const overlaps = (a: string, b: string): boolean => a.startsWith(b) || b.startsWith(a)
     return folder !== undefined && direct.some(({ name }) => overlaps(plain(name), plain(folder))) ? { ...volume, folder } : []
   })
-  const stop = site.running.length > 0 ? `run \`skein stack rm ${stack}\`, and then` : 'run'
+  const stop = context.running.length > 0 ? `run \`skein stack rm ${stack}\`, and then` : 'run'
   rejectHiddenData(
     `Compose mode would mount folders of ${stack} whose newer data is in a copy`,
     copies.flatMap(({ name, folder, namespace, nodeName }) => {
@@ -45,21 +45,25 @@ export function rejectStaleFolders({ name: stack, paths = [] }: Stack, site: Sit
 }
 
 /** @param final The specs that the deploy writes. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function rejectSwitchedData(stack: string, final: readonly ServiceSpec[], site: Site): void {
+export function rejectSwitchedData(stack: string, final: readonly ServiceSpec[], context: ModeContext): void {
   const lines = final.flatMap((spec) => {
-    const before = site.running.find(({ name }) => name === spec.name)
+    const before = context.running.find(({ name }) => name === spec.name)
     if (before === undefined || modeOfService(before) === modeOfService(spec)) return []
-    return [...switchedMounts(before, spec, site), ...(modeOfService(spec) === 'swarm' ? looseMounts(spec, site) : [])]
+    return [...switchedMounts(before, spec, context), ...(modeOfService(spec) === 'swarm' ? looseMounts(spec, context) : [])]
   })
   rejectHiddenData(`the change of mode would hide data of ${stack}`, lines)
 }
 
-function switchedMounts(before: ServiceSpec, { name, task: { mounts = [] } }: ServiceSpec, site: Site): readonly string[] {
+function switchedMounts(
+  before: ServiceSpec,
+  { name, task: { mounts = [] } }: ServiceSpec,
+  context: ModeContext,
+): readonly string[] {
   return (before.task.mounts ?? []).flatMap((was) => {
     const next = mounts.find(({ target }) => target === was.target)
     if (
       next === undefined ||
-      !holdsData(was, site) ||
+      !holdsData(was, context) ||
       mounts.some((each) => describeMountSource(each) === describeMountSource(was))
     )
       return []
@@ -68,19 +72,19 @@ function switchedMounts(before: ServiceSpec, { name, task: { mounts = [] } }: Se
   })
 }
 
-function holdsData(mount: Mount, { volumes }: Site): boolean {
+function holdsData(mount: Mount, { volumes }: ModeContext): boolean {
   if (mount.type === 'tmpfs' || mount.readOnly || mount.source === undefined) return false
   const copies = mount.type === 'files' ? volumes.filter(({ name }) => namedSourceOf(name) === copyPathOf(mount.copy ?? '')) : []
   return copies.length === 0 || copies.some(({ isUnchanged }) => !isUnchanged)
 }
 
 /** The paths that only the mode's constraint has kept a service with. */
-function looseMounts(spec: ServiceSpec, site: Site): readonly string[] {
+function looseMounts(spec: ServiceSpec, context: ModeContext): readonly string[] {
   const isHeld =
     spec.mode === 'global' ||
     spec.placement !== undefined ||
     dataOf(resolveServiceSpec(spec).resolved, '', 1).some(({ binds }) => binds)
-  if (isHeld || hostsFor(spec, site).length <= 1) return []
+  if (isHeld || hostsFor(spec, context).length <= 1) return []
   const hint = 'keep it on its node with `deploy.placement.constraints`, or upload the path with `x-skein-send: true`'
   return bindsOf(spec)
     .filter(({ source, shared }) => !shared && !isSystemPath(source))

@@ -4,10 +4,10 @@ import { posix } from 'node:path'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { durablePathOf } from '../../../model/stacks/folder-copies.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
+import { bindsOf, isBound, isMounted, type ModeContext, mapBinds, projectSourcesOf } from './context.js'
 import type { StackHost } from './rules.js'
-import { bindsOf, isBound, isMounted, mapBinds, projectSourcesOf, type Site } from './site.js'
 
-export interface Redirect extends Pick<StackPath, 'path' | 'name'> {
+export interface PathRedirect extends Pick<StackPath, 'path' | 'name'> {
   readonly to: string
 }
 
@@ -17,15 +17,15 @@ export function isTemporary(path: string): boolean {
 }
 
 /** The paths that the stack already mounts from its project directory on its node. */
-export function projectRedirects({ paths = [] }: Stack, site: Site, dir: string): readonly Redirect[] {
-  const inProject = site.running.flatMap(bindsOf).filter(({ source }) => isWithin(source, dir))
+export function projectRedirects({ paths = [] }: Stack, context: ModeContext, dir: string): readonly PathRedirect[] {
+  const inProject = context.running.flatMap(bindsOf).filter(({ source }) => isWithin(source, dir))
   return paths.flatMap(({ service, path, name, target, send }) => {
     if (target === undefined || send === true) return []
     const to = posix.join(dir, name)
-    if (isMounted(to, site) || isBound(to, site) || inProject.some(({ source }) => isWithin(to, source)))
+    if (isMounted(to, context) || isBound(to, context) || inProject.some(({ source }) => isWithin(to, source)))
       return { path, name, to }
     // Data stays in the directory of its first deploy, which may be an earlier one.
-    const before = site.running.filter((spec) => spec.name === service).flatMap(bindsOf)
+    const before = context.running.filter((spec) => spec.name === service).flatMap(bindsOf)
     const retained = before.find((mount) => mount.target === target && mount.source.endsWith(`/${name}`))
     return retained === undefined ? [] : { path, name, to: retained.source }
   })
@@ -35,9 +35,13 @@ export function projectRedirects({ paths = [] }: Stack, site: Site, dir: string)
  * Those of the redirects that lead to read-only project files which the stack has lost with a change of its node. A path that
  * vanishes on the same node is not among them, because its disk may only be unmounted.
  */
-export function lostWithNode(redirects: readonly Redirect[], site: Site, { host, isNew }: StackHost): readonly Redirect[] {
-  const read = projectSourcesOf(site.running)
-  const written = site.running.flatMap(bindsOf).filter(({ readOnly }) => !readOnly)
+export function lostWithNode(
+  redirects: readonly PathRedirect[],
+  context: ModeContext,
+  { host, isNew }: StackHost,
+): readonly PathRedirect[] {
+  const read = projectSourcesOf(context.running)
+  const written = context.running.flatMap(bindsOf).filter(({ readOnly }) => !readOnly)
   return redirects.filter(({ to }) => {
     const isProjectFile = read.some((path) => isWithin(to, path)) && !written.some(({ source }) => isWithin(to, source))
     const isAwaited = isNew || host.awaited?.some((path) => isWithin(to, path))
@@ -48,25 +52,25 @@ export function lostWithNode(redirects: readonly Redirect[], site: Site, { host,
 /** The new folders that tasks would write below a temporary directory, and the mounts that show them. */
 export function durableRedirects(
   { name: stack, paths = [], services }: Stack,
-  site: Site,
+  context: ModeContext,
   namespace: string | undefined,
-): readonly Redirect[] {
+): readonly PathRedirect[] {
   const created = services.flatMap(bindsOf).filter(({ createSource }) => createSource)
   const own = paths.filter(
     ({ path, files }) => files === undefined && isTemporary(path) && created.some(({ source }) => source === path),
   )
   const exists = (path: string): boolean =>
-    isMounted(path, site) || isBound(path, site) || site.hosts.some(({ present }) => present.includes(path))
+    isMounted(path, context) || isBound(path, context) || context.hosts.some(({ present }) => present.includes(path))
   return own.flatMap(({ path, name }) => {
     const outermost = own.reduce((outer, each) => (isWithin(outer, each.path) ? each.path : outer), path)
     const tree = created.filter(({ source }) => isWithin(source, outermost))
     const to = durablePathOf(stack, name, namespace)
     const isNew = tree.some(({ readOnly }) => !readOnly) && !tree.some(({ source }) => exists(source))
-    return isNew || (exists(to) && !isMounted(path, site)) ? { path, name, to } : []
+    return isNew || (exists(to) && !isMounted(path, context)) ? { path, name, to } : []
   })
 }
 
-export function redirected(specs: readonly ServiceSpec[], redirects: readonly Redirect[]): readonly ServiceSpec[] {
+export function redirectPaths(specs: readonly ServiceSpec[], redirects: readonly PathRedirect[]): readonly ServiceSpec[] {
   const targets = new Map(redirects.map(({ path, to }) => [path, to]))
   return specs.map((spec) => mapBinds(spec, (mount) => ({ ...mount, source: targets.get(mount.source) ?? mount.source })))
 }

@@ -14,11 +14,11 @@ import { nodeConstraint } from '../../../model/stacks/stack-node.js'
 import { chosenReplicas } from '../../../model/traffic/handover.js'
 import type { Port } from '../../../model/traffic/port.js'
 import { parsePorts } from '../../../model/traffic/short-ports.js'
-import { bindsOf, followsStack, type Host, hostsFor, isBound, mapBinds, type Site } from './site.js'
+import { bindsOf, followsStack, hostsFor, isBound, type ModeContext, mapBinds, type SurveyedHost } from './context.js'
 
 /** Where a stack in Compose mode runs. */
 export interface StackHost {
-  readonly host: Pick<Host, 'name' | 'isCaller' | 'present' | 'awaited'>
+  readonly host: Pick<SurveyedHost, 'name' | 'isCaller' | 'present' | 'awaited'>
   /** The stack has lost its node, and this deploy gives it another. */
   readonly isNew?: boolean
   /** The project directory on that host. */
@@ -32,7 +32,7 @@ interface Member {
 
 interface Context extends StackHost {
   readonly stack: Stack
-  readonly site: Site
+  readonly context: ModeContext
 }
 
 interface Rule {
@@ -48,8 +48,8 @@ interface Rule {
 const rules: readonly Rule[] = [
   {
     topic: 'folders',
-    translate({ spec, paths }, { host, site }) {
-      const isOnHost = host.isCaller && (followsStack(spec) || hostsFor(spec, site).every(({ name }) => name === host.name))
+    translate({ spec, paths }, { host, context }) {
+      const isOnHost = host.isCaller && (followsStack(spec) || hostsFor(spec, context).every(({ name }) => name === host.name))
       // The paths of a stack that is given as text have `files`.
       return {
         paths: paths.map((each) => (isOnHost && each.target && each.files === undefined ? { send: false, ...each } : each)),
@@ -76,13 +76,13 @@ const rules: readonly Rule[] = [
     appliesToProcesses: true,
     translate: ({ spec }, { host }) =>
       followsStack(spec) ? { spec: { ...spec, placement: { constraints: [nodeConstraint(host.name)] } } } : {},
-    subjects: ({ spec }, { stack, site }) => (hostsFor(spec, site).length > 1 ? [keyOf(spec, stack)] : []),
+    subjects: ({ spec }, { stack, context }) => (hostsFor(spec, context).length > 1 ? [keyOf(spec, stack)] : []),
     difference: 'containers may run on any node',
   },
   {
     topic: 'ports',
-    translate({ spec }, { site }) {
-      if (spec.ports === undefined || mayShareNode(spec, site)) return {}
+    translate({ spec }, { context }) {
+      if (spec.ports === undefined || mayShareNode(spec, context)) return {}
       const onHost = (port: Port): Port => (port.balance || port.proxyProtocol ? port : { mode: 'host', ...port })
       return { spec: { ...spec, ports: portsOf(spec).map(onHost) } }
     },
@@ -123,13 +123,13 @@ const rules: readonly Rule[] = [
   },
 ]
 
-export function inComposeMode(stack: Stack, site: Site, stackHost: StackHost): Stack {
+export function inComposeMode(stack: Stack, context: ModeContext, stackHost: StackHost): Stack {
   const { host, dir } = stackHost
   const labels = { [modeLabels.mode]: 'compose', [modeLabels.node]: host.name, ...(dir && { [modeLabels.dir]: dir }) }
   const members = membersOf(stack).map((input) =>
     rules
       .filter((rule) => rule.appliesToProcesses || runsInEngine(input.spec))
-      .reduce((member, rule) => applied(rule, member, { ...stackHost, stack, site }), input),
+      .reduce((member, rule) => applied(rule, member, { ...stackHost, stack, context }), input),
   )
   const pinned = stack.services.filter(({ placement }) => placement?.constraints?.includes(nodeConstraint(host.name)))
   const markOf = ({ name }: ServiceSpec) => pinned.some((each) => each.name === name) && { [modeLabels.pinned]: 'true' }
@@ -141,9 +141,17 @@ export function inComposeMode(stack: Stack, site: Site, stackHost: StackHost): S
 }
 
 /** @param final The specs that the deploy writes. */
-export function differencesOf(stack: Stack, site: Site, final: readonly ServiceSpec[]): readonly ComposeDifference[] {
+export function differencesOf(
+  stack: Stack,
+  modeContext: ModeContext,
+  final: readonly ServiceSpec[],
+): readonly ComposeDifference[] {
   // Compose would run the stack on the caller's machine.
-  const context = { stack, site, host: { name: '', isCaller: true, present: site.hosts.flatMap(({ present }) => present) } }
+  const context = {
+    stack,
+    context: modeContext,
+    host: { name: '', isCaller: true, present: modeContext.hosts.flatMap(({ present }) => present) },
+  }
   const members = membersOf(stack).filter(({ spec }) => runsInEngine(spec))
   return rules.flatMap((rule) => {
     const affected = members.flatMap((member) => {
@@ -179,7 +187,7 @@ function runsInEngine({ task }: ServiceSpec): boolean {
  * A folder that tasks write with `createSource` is bound, and its binding keeps the engine from creating it twice. Any other
  * path has no such protection, so it gets the setting only if it is missing at its first use.
  */
-function isCreated(mount: BindMount, { spec, paths }: Member, { stack, site, host }: Context): boolean {
+function isCreated(mount: BindMount, { spec, paths }: Member, { stack, context, host }: Context): boolean {
   const { source, target, createSource } = mount
   const isWritten = stack.services.flatMap(bindsOf).some((each) => each.source === source && !each.readOnly)
   const isRelative = paths.some((each) => each.target === target)
@@ -187,19 +195,19 @@ function isCreated(mount: BindMount, { spec, paths }: Member, { stack, site, hos
   if (isWritten && (createSource || isRelative)) return true
   if (!writtenOf(spec, stack)?.shortMounts.includes(target)) return createSource === true
   if (isSystemPath(source)) return false
-  const hasRun = ({ name }: ServiceSpec) => site.hosts.some(({ ran }) => ran.some(({ service }) => service === name))
-  const earlier = site.running.flatMap((each) =>
+  const hasRun = ({ name }: ServiceSpec) => context.hosts.some(({ ran }) => ran.some(({ service }) => service === name))
+  const earlier = context.running.flatMap((each) =>
     bindsOf(each).flatMap((other) => {
       if (other.source !== source) return []
       if (modeOfService(each) === 'compose') return other.createSource === true
       return hasRun(each) ? false : []
     }),
   )
-  return earlier[0] ?? (isBound(source, site) || !host.present.includes(source))
+  return earlier[0] ?? (isBound(source, context) || !host.present.includes(source))
 }
 
 /** Two tasks on one node cannot have the same host port. */
-function mayShareNode({ name, mode, autoscale, update }: ServiceSpec, { running }: Site): boolean {
+function mayShareNode({ name, mode, autoscale, update }: ServiceSpec, { running }: ModeContext): boolean {
   const before = running.find((each) => each.name === name)
   // A file without a count keeps the operator's.
   const replicas = mode === undefined ? before && chosenReplicas(before) : mode.replicas

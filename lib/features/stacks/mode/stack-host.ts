@@ -10,15 +10,15 @@ import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeLabels, modeOfService, type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
+import { bindsOf, followsStack, hostsFor, type ModeContext, recordedHostOf, type SurveyedHost } from './context.js'
 import type { StackHost } from './rules.js'
-import { bindsOf, followsStack, type Host, hostsFor, recordedHostOf, type Site } from './site.js'
 
 const writtenOnNode: readonly PlaceKind[] = ['directory', 'host', 'per-node']
 
 /** Data that a service would lose sight of on any other node. */
 interface Anchor {
   readonly what: string
-  readonly hosts: readonly Host[]
+  readonly hosts: readonly SurveyedHost[]
   /** The cluster has recorded this location, for example after a move. */
   readonly isBound?: true
   hint(to: string): string
@@ -43,12 +43,12 @@ export function chooseMode(stack: Stack, running: readonly ServiceSpec[], reques
  * @param dir The project directory on the caller's machine.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
-export function chooseStackHost(stack: Stack, site: Site, dir: string | undefined): StackHost {
-  const labels = rememberedBy(stack, site.running)?.labels
+export function chooseStackHost(stack: Stack, context: ModeContext, dir: string | undefined): StackHost {
+  const labels = rememberedBy(stack, context.running)?.labels
   const followers = stack.services.filter(followsStack)
-  const anchors = followers.flatMap((spec) => anchorsOf(spec, site))
-  const bound = site.isDown || site.running.length === 0 ? anchors.filter(({ isBound }) => isBound) : []
-  const merits = (host: Host): readonly number[] => [
+  const anchors = followers.flatMap((spec) => anchorsOf(spec, context))
+  const bound = context.isDown || context.running.length === 0 ? anchors.filter(({ isBound }) => isBound) : []
+  const merits = (host: SurveyedHost): readonly number[] => [
     Number(bound.every(({ hosts }) => hosts.includes(host))),
     Number(host.isCaller),
     anchors.filter(({ hosts }) => hosts.includes(host)).length,
@@ -56,13 +56,13 @@ export function chooseStackHost(stack: Stack, site: Site, dir: string | undefine
     host.networks.length + host.present.length + host.ran.length,
     -host.tasks,
   ]
-  const [best] = site.hosts
-    .filter((host) => followers.every((spec) => hostsFor(spec, { ...site, hosts: [host] }).length > 0))
+  const [best] = context.hosts
+    .filter((host) => followers.every((spec) => hostsFor(spec, { ...context, hosts: [host] }).length > 0))
     .map((host) => ({ host, merits: merits(host) }))
     .sort((a, b) => b.merits.map((merit, at) => merit - (a.merits[at] ?? 0)).find(Boolean) ?? 0)
   // The labels name the node of the last deploy, which the stack may have left since.
-  const recorded = recordedHostOf(site.hosts)
-  const last = site.hosts.find(
+  const recorded = recordedHostOf(context.hosts)
+  const last = context.hosts.find(
     (each) => each.name === labels?.[modeLabels.node] && bound.every(({ hosts }) => hosts.includes(each)),
   )
   const host = recorded ?? last ?? best?.host
@@ -92,7 +92,7 @@ function rememberedBy({ services }: Stack, running: readonly ServiceSpec[]): Ser
   return (named.length > 0 ? named : running).find((spec) => modeOfService(spec) === 'compose')
 }
 
-function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readonly Anchor[] {
+function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: ModeContext): readonly Anchor[] {
   const constraintHint = `or keep ${spec.name} there with \`deploy.placement.constraints\``
   const locations = storageLocationsOf(resolveServiceSpec(spec).resolved, [], { service: '', slot: 1 })
   const named = locations.flatMap(({ data }) => (data === undefined || isPath(data.name) ? [] : data.name))
@@ -134,7 +134,7 @@ function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readon
  * A laptop's paths differ from the node's, so any path of the service counts. Once one matches, the others are former mounts,
  * unless they have the same last name as a mount without a match.
  */
-function boundPathsOf(spec: ServiceSpec, volumes: Site['volumes']): Site['volumes'] {
+function boundPathsOf(spec: ServiceSpec, volumes: ModeContext['volumes']): ModeContext['volumes'] {
   const sources = bindsOf(spec).map(({ source }) => source)
   if (sources.length === 0) return []
   const own = volumes.filter(({ name, isUnchanged }) => !isUnchanged && name.replace(/\.\d+$/, '').endsWith(`@${spec.name}`))

@@ -12,11 +12,11 @@ import type { StackRunSettings } from '../../../protocol/contract/jobs.js'
 import { originOf } from '../compose/load-from.js'
 import { lastPerTarget } from '../compose/service/volumes.js'
 import { hostPath, parseVolume } from '../compose/values/mount-text.js'
-import { isInside } from '../deploy/travel.js'
-import { type Host, hostsFor } from '../mode/site.js'
+import { isInside } from '../deploy/path-uploads.js'
+import { hostsFor, type SurveyedHost } from '../mode/context.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_PRECONDITION */
-export function withVolumes(job: ServiceSpec, stack: Stack, hosts: readonly Host[], o: StackRunSettings): ServiceSpec {
+export function withVolumes(job: ServiceSpec, stack: Stack, hosts: readonly SurveyedHost[], o: StackRunSettings): ServiceSpec {
   const bases = { dir: resolve(o.cwd ?? '.'), home: homedir() }
   const caller = hostsFor(job, { hosts, running: [], volumes: [] }).find(({ isCaller }) => isCaller)
   // `$PWD/backup` arrives as an absolute path.

@@ -13,7 +13,7 @@ import type { StackEvent, StackRunOptions, StackSource } from '../../../protocol
 import { acceptEmptyData } from '../deploy/empty-data.js'
 import { type PreparedDeploy, prepareDeploy } from '../deploy/prepare.js'
 import { readHosts } from '../deploy/read-site.js'
-import { select } from '../deploy/selection.js'
+import { selectServices } from '../deploy/selection.js'
 import { loadSource } from '../deploy/source.js'
 import { sendFiles } from '../deploy/stack-files.js'
 import { rememberImage } from '../images/prepare.js'
@@ -40,7 +40,7 @@ export async function runFromFiles(
     if (!Array.isArray(list) || list.some((each) => typeof each !== 'string'))
       throw invalidOption(option, `${flow.name}: ${option}: expected a list of strings`, undefined)
   const fullStack = await loadSource(flow, source, { enable: [service] })
-  const { named, stack: needed } = select(fullStack, { services: [service], dependencies })
+  const { named, stack: needed } = selectServices(fullStack, { services: [service], dependencies })
   await rejectWithoutMemory(flow, flow.name)
   const prepare = async () => {
     const selection = { services: named, dependencies: false, prune: false, isOneOff: true }

@@ -8,7 +8,7 @@ import { declaredVolumesOf } from '../../../model/stacks/members.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import type { Volume } from '../../../protocol/contract/data/volumes.js'
 
-export interface Removal {
+export interface VolumeRemovalInput {
   readonly stack: string
   /** The services that go, and those that an earlier removal has left on record. */
   readonly specs: readonly ServiceSpec[]
@@ -30,7 +30,7 @@ export interface VolumeChoice {
   readonly kept: readonly string[]
 }
 
-export function doomedVolumes(volumes: readonly Volume[], removals: readonly Removal[]): VolumeChoice {
+export function doomedVolumes(volumes: readonly Volume[], removals: readonly VolumeRemovalInput[]): VolumeChoice {
   const leaving = new Set(removals.flatMap(({ specs, jobs = [] }) => [...specs.map(({ name }) => name), ...jobs]))
   const [doomed, retained, unseen] = [new Map<string, string>(), new Set<string>(), new Set<string>()]
   for (const { stack, specs, isEntireStack, declared } of removals) {
@@ -69,7 +69,7 @@ export function doomedVolumes(volumes: readonly Volume[], removals: readonly Rem
 
 function directoriesOf(
   volumes: readonly Volume[],
-  { stack, specs }: Removal,
+  { stack, specs }: VolumeRemovalInput,
   leaving: ReadonlySet<string>,
 ): VolumeChoice['unbound'] {
   const isOwn = (name: string): boolean => specs.some((spec) => name.replace(/\.\d+$/, '').endsWith(`@${spec.name}`))

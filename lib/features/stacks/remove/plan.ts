@@ -14,10 +14,10 @@ import type { RemoveStackOptions, StackDetails } from '../../../protocol/contrac
 import { readMemory, rejectWithoutMemory } from '../memory.js'
 import { getStack, runsOf } from '../read.js'
 import { releasesOver, withoutHistory } from '../releases.js'
-import type { Removal } from './doomed-volumes.js'
+import type { VolumeRemovalInput } from './doomed-volumes.js'
 import { chooseVolumes } from './volumes.js'
 
-interface PlannedRemoval extends Removal {
+interface PlannedRemoval extends VolumeRemovalInput {
   /** The services that exist and go. */
   readonly services: readonly string[]
   /** The one-off commands that end with the whole stack. */

@@ -5,10 +5,10 @@ import type { Workflow } from '../../../control/client/workflow.js'
 import { shellName } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Call } from '../../../protocol/contract/call.js'
-import { doomedVolumes, type Removal, type VolumeChoice } from './doomed-volumes.js'
+import { doomedVolumes, type VolumeChoice, type VolumeRemovalInput } from './doomed-volumes.js'
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if one of the volumes could not be deleted now */
-export async function chooseVolumes(flow: Workflow, removals: readonly Removal[]): Promise<VolumeChoice> {
+export async function chooseVolumes(flow: Workflow, removals: readonly VolumeRemovalInput[]): Promise<VolumeChoice> {
   const { items } = await flow.cluster.volumes.list(flow.call)
   const choice = doomedVolumes(items, removals)
   const isEverywhere = removals.some(({ specs }) => specs.some(hasVolumeOnEachNode))

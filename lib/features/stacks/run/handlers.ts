@@ -2,8 +2,8 @@
 
 import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
-import { withoutUndefined } from '../../../base/filled.js'
 import { settlesWithin } from '../../../base/pause.js'
+import { withoutUndefined } from '../../../base/required-defined.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import { checkChange } from '../../../control/manager/api/namespace-policy.js'
 import { presentService } from '../../../control/manager/api/present/present.js'

@@ -3,12 +3,12 @@
 import { assert } from '../../../base/assert.js'
 import { type ErrorCode, isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import { callsOver } from '../../../control/client/calls.js'
-import { follow } from '../../../control/client/follow/follow.js'
+import { followGoals } from '../../../control/client/follow/follow.js'
 import { servicesOver } from '../../../control/client/services.js'
 import { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
 import { Workflow } from '../../../control/client/workflow.js'
 import { idFrom } from '../../../control/manager/api/object-id.js'
-import { type ControllerLoop, controllerLoop, type Round } from '../../../control/manager/controllers/controller.js'
+import { type ControllerLoop, type ControllerRound, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { startedTasksOf } from '../../../control/orchestrator/index.js'
 import { clipped } from '../../../model/event.js'
@@ -69,11 +69,11 @@ export function releaseController(deps: FeatureDeps): ControllerLoop {
 
 class LeaderRun {
   readonly #deps: FeatureDeps
-  readonly #round: Round
+  readonly #round: ControllerRound
   readonly #ref: Pick<Release, 'namespace' | 'stack' | 'id'>
   readonly #planner: ReleasePlanner
 
-  constructor(deps: FeatureDeps, round: Round, { namespace, stack, id, run }: Release) {
+  constructor(deps: FeatureDeps, round: ControllerRound, { namespace, stack, id, run }: Release) {
     assert(run !== undefined, 'the release was submitted')
     this.#deps = deps
     this.#round = round
@@ -263,7 +263,7 @@ class LeaderRun {
     const used: Pick<Cluster, 'follow' | 'clusterStatus'> & { readonly services: ReturnType<typeof servicesOver> } = {
       services: servicesOver(calls, () => Promise.reject(new Error('a staged spec names a local file'))),
       follow: (goals, limits) =>
-        follow(
+        followGoals(
           calls.caller,
           clock,
           goals.map((goal) => ({ ...goal, ignoresDraining })),

@@ -17,7 +17,7 @@ import { verdictOnReplaced } from '../../../protocol/store/resources/service/ver
 import type { View } from '../../../protocol/store/view.js'
 import { unfinishedTakeovers } from './submission.js'
 
-export type Ending =
+export type TakeoverAction =
   | { readonly type: 'wait' }
   | { readonly type: 'remove'; readonly service: Service }
   | { readonly type: 'start'; readonly service: Service; readonly spec: ServiceSpec }
@@ -29,10 +29,10 @@ interface Instant {
 
 /** Docker's client sends its services one by one, and does not say when it has finished. */
 const quietMs = 20_000
-const wait: Ending = { type: 'wait' }
+const wait: TakeoverAction = { type: 'wait' }
 
 /** The next step for each service that the release has left stopped. */
-export function endingsOf(view: View, release: Release, now: Instant): readonly Ending[] {
+export function endingsOf(view: View, release: Release, now: Instant): readonly TakeoverAction[] {
   const { run } = release
   if (run?.failure === undefined || run.takeovers.length === 0 || nextStep(run) !== undefined) return []
   const [fence, later] = [view.stackFence(release), view.releasesOf(release).filter(({ number }) => number > release.number)]
@@ -55,7 +55,7 @@ function endingOf(
   { name, undo, successors }: Takeover<string>,
   service: Service,
   { nowMs, wallMs }: Instant,
-): Ending | undefined {
+): TakeoverAction | undefined {
   const { intent, submitter, takeovers } = release.run
   const spec = view.releasedSpec(release, undo)
   if (spec === undefined || isSetAside(spec) || takeovers.some(({ untried }) => untried.includes(name))) return undefined

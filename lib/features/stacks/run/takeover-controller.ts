@@ -4,7 +4,7 @@ import { nanoid } from 'nanoid'
 import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import type { Release } from '../../../model/stacks/release.js'
-import { type Ending, endingsOf } from './overtaken-takeovers.js'
+import { endingsOf, type TakeoverAction } from './overtaken-takeovers.js'
 
 const pollMs = 2_000
 
@@ -31,7 +31,7 @@ export function takeoverController(deps: FeatureDeps): ControllerLoop {
 async function carryOut(
   deps: FeatureDeps,
   { namespace, run }: Release,
-  ending: Exclude<Ending, { type: 'wait' }>,
+  ending: Exclude<TakeoverAction, { type: 'wait' }>,
 ): Promise<void> {
   const [{ key: _key, ...named }, { id: ref, version }] = [run?.submitter ?? {}, ending.service]
   const head = { requestId: nanoid(), namespace, deadlineMs: 30_000, principal: { ...named, role: 'operator' } } as const

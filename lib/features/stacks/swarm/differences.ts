@@ -5,7 +5,7 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { ComposeDifference } from '../../../model/stacks/stack-mode.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { originOf } from '../compose/load-from.js'
-import { type Member, swarmRules } from './rules.js'
+import { type RuleSubject, swarmRules } from './rules.js'
 
 /**
  * @param texts By service, the content of its configs and mounted files.
@@ -17,12 +17,12 @@ export function swarmDifferencesOf(
   deployed: readonly ServiceSpec[],
 ): readonly ComposeDifference[] {
   const origin = originOf(stack)
-  const members = (stack.written?.containers ?? []).flatMap(({ service, key }): Member | [] => {
+  const members = (stack.written?.containers ?? []).flatMap(({ service, key }): RuleSubject | [] => {
     const [spec, written] = [stack.services.find(({ name }) => name === service), origin?.service(key)]
     return spec && written && origin ? { spec, key, written, texts: texts.get(service) ?? [], stack, origin } : []
   })
   return swarmRules.flatMap(([topic, rule]) => {
-    const affected = new Map<string, readonly Member[]>()
+    const affected = new Map<string, readonly RuleSubject[]>()
     for (const member of members) {
       const spec = deployed.find(({ name }) => name === member.spec.name)
       const known = spec === undefined ? [] : rule({ ...member, spec })

@@ -9,25 +9,25 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { ComposeDifference } from '../../../model/stacks/stack-mode.js'
 import { dependsOnService } from '../../../model/tasks/task-templates.js'
 import { label } from '../../../runtime/drivers/docker/labels.js'
-import type { Origin } from '../compose/load-from.js'
+import type { StackOrigin } from '../compose/load-from.js'
 import { entryOf } from '../compose/source/source.js'
-import type { Source } from '../compose/source/source-tree.js'
-import { bindsOf } from '../mode/site.js'
+import type { SourceNode } from '../compose/source/source-tree.js'
+import { bindsOf } from '../mode/context.js'
 import { maySpanNodes } from '../routing/hints.js'
 
-export interface Member {
+export interface RuleSubject {
   readonly spec: ServiceSpec
   /** The service's name in the file. */
   readonly key: string
-  readonly written: Source
+  readonly written: SourceNode
   /** The content of its configs and mounted files. */
   readonly texts: readonly string[]
   readonly stack: Stack
-  readonly origin: Origin
+  readonly origin: StackOrigin
 }
 
 /** Services that get the same sentence are listed together. */
-type Rule = (member: Member) => readonly string[]
+type Rule = (member: RuleSubject) => readonly string[]
 
 export const swarmRules: readonly (readonly [ComposeDifference['topic'], Rule])[] = [
   ['shared-volume', sharedVolumes],
@@ -52,7 +52,7 @@ export const labelReplacements = {
   'node.id': label.node,
 }
 
-function sharedVolumes({ spec, stack, origin }: Member): readonly string[] {
+function sharedVolumes({ spec, stack, origin }: RuleSubject): readonly string[] {
   const constraintsOf = ({ placement }: ServiceSpec) => placement?.constraints?.map((each) => each.replaceAll(' ', '')).sort()
   const isApart = (other: ServiceSpec) =>
     other.name !== spec.name &&
@@ -80,7 +80,7 @@ function boundVolumes({ mode, task }: ServiceSpec): readonly string[] {
     .filter((source) => !/\{\{\s*\.(?:Task|Node)\./.test(source))
 }
 
-function dockerSocket({ spec }: Member): readonly string[] {
+function dockerSocket({ spec }: RuleSubject): readonly string[] {
   const edit =
     'run `mkdir -p /run/skein` and `skein docker-socket /run/skein/docker.sock` on that node, mount `/run/skein:/run/skein`, and point the program at unix:///run/skein/docker.sock'
   return bindsOf(spec)
@@ -91,13 +91,13 @@ function dockerSocket({ spec }: Member): readonly string[] {
     )
 }
 
-function traefikLabels({ spec, stack }: Member): readonly string[] {
+function traefikLabels({ spec, stack }: RuleSubject): readonly string[] {
   if (!stack.routedByLabels?.includes(spec.name)) return []
   return ["Traefik's labels become routes of skein's own proxy; to leave them to your Traefik, add `x-skein-routes: []`"]
 }
 
 /** Never shows a value, which may be a password. */
-function envFileValues({ written }: Member): readonly string[] {
+function envFileValues({ written }: RuleSubject): readonly string[] {
   const environment = entryOf(written, 'environment')?.value
   const names = new Map<string, readonly string[]>()
   for (const { key, value } of environment?.kind === 'map' ? environment.entries : [])
@@ -109,7 +109,7 @@ function envFileValues({ written }: Member): readonly string[] {
 }
 
 /** The loader itself reports the keys that skein ignores too. */
-function ignoredKeys({ spec: { task, restart, dependsOn }, written, stack, origin }: Member): readonly string[] {
+function ignoredKeys({ spec: { task, restart, dependsOn }, written, stack, origin }: RuleSubject): readonly string[] {
   if (stack.written?.containers.some(({ key }) => hasConditions(origin.service(key)))) return []
   const { container = {} } = task
   const effects = {
@@ -136,12 +136,12 @@ function ignoredKeys({ spec: { task, restart, dependsOn }, written, stack, origi
 }
 
 /** Swarm rejects a file with such dependencies, so its keys are meant to apply. */
-function hasConditions(written: Source | undefined): boolean {
+function hasConditions(written: SourceNode | undefined): boolean {
   const dependencies = written && entryOf(written, 'depends_on')?.value
   return dependencies?.kind === 'map' && dependencies.entries.some(({ value }) => has(value, 'condition'))
 }
 
-function jobAttempts(member: Member): readonly string[] {
+function jobAttempts(member: RuleSubject): readonly string[] {
   const { restart = {} } = member.spec
   const { when, attemptsMax } = jobRestart(restart)
   if (!isSwarmJob(member) || when === 'none' || attemptsMax === (restart.attemptsMax ?? 0)) return []
@@ -150,16 +150,16 @@ function jobAttempts(member: Member): readonly string[] {
   ]
 }
 
-function unchangedJob(member: Member): readonly string[] {
+function unchangedJob(member: RuleSubject): readonly string[] {
   const edit = `run \`skein service restart ${member.spec.name}\` after the deploy`
   return isSwarmJob(member) ? [`Swarm runs a job at every deploy, and skein only if it has changed; to repeat it, ${edit}`] : []
 }
 
-function isSwarmJob({ spec: { mode }, written }: Member): boolean {
+function isSwarmJob({ spec: { mode }, written }: RuleSubject): boolean {
   return mode?.job !== undefined && mode.schedule === undefined && has(written, 'deploy', 'mode')
 }
 
-function taskTemplates({ spec, key }: Member): readonly string[] {
+function taskTemplates({ spec, key }: RuleSubject): readonly string[] {
   const locations = fieldsWith(/\{\{\s*\.Task\.(?:Name|ID)\s*\}\}/, spec)
   if (locations === '') return []
   const [part, more] = spec.mode === 'global' ? ['{{.Node.ID}}', ', and deploy with --routed'] : ['{{.Task.Slot}}', '']
@@ -169,7 +169,7 @@ function taskTemplates({ spec, key }: Member): readonly string[] {
 }
 
 /** Such text cannot be refused, because it may be meant for the program's own templates. */
-function escapedTemplates({ spec }: Member): readonly string[] {
+function escapedTemplates({ spec }: RuleSubject): readonly string[] {
   const locations = fieldsWith(/\{\{-?\s*(?:["`]|print|\/\*)/, spec)
   return locations === ''
     ? []
@@ -182,7 +182,7 @@ function fieldsWith(template: RegExp, { task: { env = {}, container } }: Service
 }
 
 /** Each node chooses its own subnet with its first task, so a command has to stand for the address. */
-function attachableNetworks({ spec, origin }: Member): readonly string[] {
+function attachableNetworks({ spec, origin }: RuleSubject): readonly string[] {
   return [...origin.networks().values()]
     .filter(({ name, isAttachable }) => isAttachable && spec.task.networks?.includes(name))
     .map(({ name }) => {
@@ -192,7 +192,7 @@ function attachableNetworks({ spec, origin }: Member): readonly string[] {
 }
 
 /** Prometheus and Loki write the names with underscores. */
-function containerLabels({ spec, texts }: Member): readonly string[] {
+function containerLabels({ spec, texts }: RuleSubject): readonly string[] {
   const text = [JSON.stringify(spec), ...texts].join('\n').replace(/\\+\./g, '.')
   if (!/com[._]docker[._]swarm[._]/.test(text)) return []
   const edits = Object.entries(labelReplacements)
@@ -204,6 +204,6 @@ function containerLabels({ spec, texts }: Member): readonly string[] {
   ]
 }
 
-function has(source: Source, ...keys: readonly string[]): boolean {
-  return keys.reduce<Source | undefined>((parent, key) => parent && entryOf(parent, key)?.value, source) !== undefined
+function has(source: SourceNode, ...keys: readonly string[]): boolean {
+  return keys.reduce<SourceNode | undefined>((parent, key) => parent && entryOf(parent, key)?.value, source) !== undefined
 }

@@ -27,7 +27,7 @@ import type { EngineVolume } from '../../../runtime/drivers/engine-store.js'
 import { snapshotLocationsOf } from '../transfers/locations.js'
 
 /** An engine's response. It says nothing about records that were written or deleted since the question. */
-export interface Inventory {
+export interface SnapshotInventory {
   readonly node: string
   readonly volumes: readonly Pick<EngineVolume, 'name' | 'labels'>[]
   /** The records as they were before the engine was asked. */
@@ -56,7 +56,7 @@ const metadataSchema = v.pipe(
  * The listed data copies of which the engine has no volume. An engine that has started without its disk has none either. A copy
  * returns by its metadata, but any other record goes only if the engine still has other data that the tables expect there.
  */
-export function missingCopies(view: View, inventory: Inventory): readonly DataCopy[] {
+export function missingCopies(view: View, inventory: SnapshotInventory): readonly DataCopy[] {
   const names = new Set(inventory.volumes.map(({ name }) => name))
   const settled = settledIn(view, inventory)
   const hasItsDisk = (): boolean =>
@@ -74,7 +74,10 @@ export function missingCopies(view: View, inventory: Inventory): readonly DataCo
 }
 
 /** Metadata that complete copies still lack. Copies of release 0.5.0 get theirs too. An undo copy's time is set when its restore ends. */
-export function missingMetadata(view: View, inventory: Inventory): readonly { readonly id: string; readonly note: string }[] {
+export function missingMetadata(
+  view: View,
+  inventory: SnapshotInventory,
+): readonly { readonly id: string; readonly note: string }[] {
   const present = new Set(inventory.volumes.map(({ name }) => name))
   return settledIn(view, inventory).flatMap((copy) => {
     const { id, kind, isUndo, expiresAtMs: undoUntilMs, names, sources, sizeBytes, atMs, keep, isPinned } = copy
@@ -88,14 +91,14 @@ export function missingMetadata(view: View, inventory: Inventory): readonly { re
 }
 
 /** The metadata of snapshots that were pinned or unpinned since. A volume's labels cannot change, so it is written anew. */
-export function outdatedMetadata(view: View, inventory: Inventory): readonly string[] {
+export function outdatedMetadata(view: View, inventory: SnapshotInventory): readonly string[] {
   if (levelOf(view.cluster) < pinsLevel) return []
   const pins = new Map(settledIn(view, inventory).map(({ id, isPinned = false }) => [id, isPinned]))
   return metadataIn(view, inventory).flatMap(({ id, note }) => (pins.get(id) === !note.isPinned ? metadataVolumeOf(id) : []))
 }
 
 /** Lists the copies that the tables lack, or have under a lost node or an earlier namespace. */
-export function foundOps(view: View, inventory: Inventory, copiesMax = Infinity): readonly Op[] {
+export function foundOps(view: View, inventory: SnapshotInventory, copiesMax = Infinity): readonly Op[] {
   const byCopy = metadataIn(view, inventory).map(({ id, hasData, note: { clusters: _, isPinned, ...metadata } }): Op[] => {
     const known = view.dataCopy(id)
     const namespace = inNamespace(namespaceOfData(view, metadata.names[0] ?? ''))?.namespace
@@ -117,7 +120,7 @@ export function foundOps(view: View, inventory: Inventory, copiesMax = Infinity)
 }
 
 /** The empty volumes whose copies were deleted behind the cluster's back. */
-export function orphanedMetadata(view: View, inventory: Inventory): readonly string[] {
+export function orphanedMetadata(view: View, inventory: SnapshotInventory): readonly string[] {
   return metadataIn(view, inventory).flatMap(({ id, hasData }) => (hasData || view.dataCopy(id) ? [] : metadataVolumeOf(id)))
 }
 
@@ -127,19 +130,19 @@ export function knownCopies(view: View): readonly string[] {
 }
 
 /** True for a metadata volume, and for the volume of a copy that is known or has one. */
-export function isDescribed(known: ReadonlySet<string>, volume: string, volumes: Inventory['volumes']): boolean {
+export function isDescribed(known: ReadonlySet<string>, volume: string, volumes: SnapshotInventory['volumes']): boolean {
   const id = volume.slice(copyPrefix.length)
   return volume.endsWith(metadataSuffix) || known.has(id) || volumes.some(({ name }) => name === metadataVolumeOf(id))
 }
 
-function settledIn(view: View, { node, before }: Inventory): readonly DataCopy[] {
+function settledIn(view: View, { node, before }: SnapshotInventory): readonly DataCopy[] {
   return before.filter(
     (copy) => view.dataCopy(copy.id) === copy && nodeOfCopy(view, copy)?.id === node && !copy.isDropped && !copy.isOpen,
   )
 }
 
 /** Leaves out the metadata of unrelated clusters that share the engine. */
-function metadataIn(view: View, { volumes }: Inventory) {
+function metadataIn(view: View, { volumes }: SnapshotInventory) {
   const [present, lineage] = [new Set(volumes.map(({ name }) => name)), lineageOf(view)]
   return volumes.flatMap(({ name, labels }) => {
     const parsed =

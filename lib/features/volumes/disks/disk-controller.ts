@@ -2,12 +2,12 @@ import { messageOf } from '../../../base/errors.js'
 import {
   type ControllerDeps,
   type ControllerLoop,
+  type ControllerRound,
   controllerLoop,
-  type Next,
-  type Round,
+  type NextRound,
 } from '../../../control/manager/controllers/controller.js'
 import { isOrdinary } from '../../../control/manager/controllers/health.js'
-import type { Engines } from '../../../control/manager/engines/engines.js'
+import type { NodeEngines } from '../../../control/manager/engines/engines.js'
 import { sourceOf } from '../../../model/data/volume.js'
 import { nodeLevelOf } from '../../../model/level.js'
 import { disksLevel } from '../../../model/nodes/disk.js'
@@ -26,7 +26,7 @@ import { bindingsByNode, measuredOps } from './sizes.js'
 
 interface DiskDeps extends ControllerDeps {
   readonly store: Store
-  readonly engines: Engines
+  readonly engines: NodeEngines
 }
 
 /** A writer passes its quota by what it writes in this time. A shorter time costs more entries in the log. */
@@ -62,7 +62,7 @@ export class DiskController {
     return hasFilled || change.kind === 'node' || change.kind === 'cluster'
   }
 
-  #round({ view }: Round): Next {
+  #round({ view }: ControllerRound): NextRound {
     if (!knowsDisks(view)) return undefined
     const bindings = bindingsByNode(view)
     const copies = new Map<string | undefined, string>()

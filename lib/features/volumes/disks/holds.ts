@@ -1,5 +1,5 @@
 /** Explains why a task may not write on its node. Pure. */
-import { memory } from '../../../base/text/size-text.js'
+import { formatMemory } from '../../../base/text/size-text.js'
 import type { WriteHold } from '../../../model/nodes/disk.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -14,7 +14,7 @@ export function excessOf(view: View, namespace: string, disks?: readonly NodeSiz
   const limit = quotaOf(view, namespace, 'volumeBytes')
   const used = limit === undefined ? 0 : volumeBytesIn(view, namespace, disks)
   if (limit === undefined || used <= limit) return undefined
-  return `the volumes of namespace ${namespace} hold ${memory(used)}, and its quota volumeBytes is ${memory(limit)}`
+  return `the volumes of namespace ${namespace} hold ${formatMemory(used)}, and its quota volumeBytes is ${formatMemory(limit)}`
 }
 
 /** Such a job may start over the quota, because it is the way to delete files. */

@@ -1,14 +1,14 @@
 /** Finds namespaces over their quota, writers that filled a disk, and the data of earlier namespaces. Pure. */
 
-import { type Found, joined, type ProblemContext, type ProblemId } from '../../../control/manager/problem-context.js'
+import { type FoundProblem, joinNonEmpty, type ProblemContext, type ProblemId } from '../../../control/manager/problem-context.js'
 import {
-  closed,
+  closedBecause,
   headOf,
   nodeOutcome,
   type ProblemOutcome,
   recovered,
   serviceOutcome,
-  unknown,
+  unknownBecause,
 } from '../../../control/manager/problem-outcome.js'
 import { describeData } from '../../../model/data/volume.js'
 import { limits, listOf } from '../../../model/nodes/host-measures.js'
@@ -20,7 +20,7 @@ import { earlierData } from './earlier.js'
 import { excessOf, holdsOn, writeHoldRemedy } from './holds.js'
 import { bindingsByNode } from './sizes.js'
 
-export function* findDisks({ view }: ProblemContext): Generator<Found> {
+export function* findDisks({ view }: ProblemContext): Generator<FoundProblem> {
   const holds = [...view.disks()].flatMap(({ node, holds }) =>
     holds.flatMap(({ service: id, cause }) => {
       const service = view.service(id)
@@ -49,7 +49,7 @@ export function* findDisks({ view }: ProblemContext): Generator<Found> {
       kind: 'volume',
       severity: 'warning',
       title: `Namespace ${name} is over its quota volumeBytes`,
-      detail: joined(excess, stopped.length > 0 && `stopped: ${listOf([...new Set(stopped)])}`),
+      detail: joinNonEmpty(excess, stopped.length > 0 && `stopped: ${listOf([...new Set(stopped)])}`),
       remedy: writeHoldRemedy('quota', (stopped.length === 1 && stopped[0]) || 'SERVICE'),
       scope: name,
     }
@@ -62,25 +62,27 @@ export function endOfFiller(context: ProblemContext, subject: string): ProblemOu
   const result =
     freeBytes > limits.diskFreeBytes.stop
       ? recovered
-      : closed('its tasks may start again, but the disk is not known to have free space')
+      : closedBecause('its tasks may start again, but the disk is not known to have free space')
   return serviceOutcome(context, service, () => nodeOutcome(context, node, () => result))
 }
 
 export function endOfQuota({ view }: ProblemContext, namespace: string): ProblemOutcome {
-  return quotaOf(view, namespace, 'volumeBytes') === undefined ? closed('the quota or its namespace was removed') : recovered
+  return quotaOf(view, namespace, 'volumeBytes') === undefined
+    ? closedBecause('the quota or its namespace was removed')
+    : recovered
 }
 
 export function endOfUnmeasured(context: ProblemContext, name: string): ProblemOutcome {
   const { view } = context
   const node = volumeOwnerOf(view, name)?.node
-  if (node === undefined) return closed('the data was removed')
+  if (node === undefined) return closedBecause('the data was removed')
   if (view.disk(node)?.sizes.some((size) => size.name === name)) return recovered
-  if (quotaOf(view, namespaceOfData(view, name), 'volumeBytes') === undefined) return closed('the quota was removed')
-  return nodeOutcome(context, node, () => unknown('no size has been reported'))
+  if (quotaOf(view, namespaceOfData(view, name), 'volumeBytes') === undefined) return closedBecause('the quota was removed')
+  return nodeOutcome(context, node, () => unknownBecause('no size has been reported'))
 }
 
 /** A quota counts data without a size as empty. */
-export function* findUnmeasured({ view }: ProblemContext): Generator<Found> {
+export function* findUnmeasured({ view }: ProblemContext): Generator<FoundProblem> {
   for (const [id, names] of bindingsByNode(view)) {
     const node = view.node(id)
     const measured = new Set(view.disk(id)?.sizes.map(({ name }) => name))
@@ -118,7 +120,7 @@ function quotaProblemId(namespace: string): ProblemId {
 }
 
 /** These are problems of the cluster, because the present namespace of that name may be a stranger's. */
-export function* findEarlierData({ view }: ProblemContext): Generator<Found> {
+export function* findEarlierData({ view }: ProblemContext): Generator<FoundProblem> {
   for (const [name, all] of earlierData(view))
     for (const { id, volumes, nodeNames } of all)
       yield {

@@ -14,7 +14,7 @@ import {
   pathOf,
   recordsSlotVolumes,
 } from '../../../protocol/store/resources/volume/slot-queries.js'
-import { anonymousUseOf, chooseVolume, type Use, volumeSlotOf } from './choice.js'
+import { anonymousUseOf, chooseVolume, type VolumeSharing, volumeSlotOf } from './choice.js'
 import { taskRejectionReason } from './dropped-database.js'
 import { inspectionOps, isCandidate } from './survey.js'
 
@@ -41,8 +41,8 @@ export async function admitSlotVolumes(
   const spec = store.view().spec(task.service, task.specVersion)
   if (spec === undefined) return { type: 'go', ops: [] }
   const wanted = [
-    ...imagePaths.map((path): [string, Use] => [path, { kind: 'image' }]),
-    ...anonymousPathsOf(spec).map((path): [string, Use] => [path, anonymousUseOf(store.view(), task)]),
+    ...imagePaths.map((path): [string, VolumeSharing] => [path, { kind: 'image' }]),
+    ...anonymousPathsOf(spec).map((path): [string, VolumeSharing] => [path, anonymousUseOf(store.view(), task)]),
   ].filter(([path], index) => index < imagePathLimits.count && path.length <= imagePathLimits.chars && path.isWellFormed())
   const slot = `${task.service}.${volumeSlotOf(task, spec)}`
   const found =

@@ -16,22 +16,22 @@ import type { FoundVolume } from '../../../runtime/drivers/engine-slots.js'
 import { isAtWork, lastUseOf } from './volume-use.js'
 
 /** What decides which tasks share a volume. */
-export interface Use {
+export interface VolumeSharing {
   readonly kind: SlotVolumeKind
   readonly template?: string
 }
 
-export interface Question {
+export interface SlotVolumeQuery {
   readonly task: Task
   readonly spec: ResolvedServiceSpec
   readonly path: string
-  readonly use: Use
+  readonly use: VolumeSharing
   /** The volumes that the task's node has for the slot. */
   readonly found: readonly FoundVolume[]
 }
 
 /** In Compose mode, an anonymous volume passes to the next task with the same template. Otherwise each task gets its own. */
-export function anonymousUseOf(view: View, task: Task | undefined): Use {
+export function anonymousUseOf(view: View, task: Task | undefined): VolumeSharing {
   const spec = task && view.spec(task.service, task.specVersion)
   const template = spec && anonymousTemplateOf(spec)
   return template === undefined ? { kind: 'anonymous' } : { kind: 'compose-anonymous', template }
@@ -54,7 +54,7 @@ export function isGivenUp(view: View, copy: DataCopy): boolean {
 }
 
 /** Returns the name of the volume's binding. A task that starts beside its predecessor gets a new volume. */
-export function chooseVolume(view: View, question: Question): string {
+export function chooseVolume(view: View, question: SlotVolumeQuery): string {
   const { task, spec, path, use, found } = question
   const slot = volumeSlotOf(task, spec)
   const nameOf = (volume: string): string => slotBindingName({ path, volume, scopedService: scopedServiceOf(spec), slot })
@@ -74,18 +74,23 @@ export function chooseVolume(view: View, question: Question): string {
   return (use.kind === 'anonymous' ? undefined : taken) ?? nameOf(newVolumeName(spec.task, taskId(task), path))
 }
 
-function suits({ automatic }: VolumeBinding, { kind, template }: Use): boolean {
+function suits({ automatic }: VolumeBinding, { kind, template }: VolumeSharing): boolean {
   return automatic === undefined || (automatic.kind === kind && automatic.template === template)
 }
 
 /** A host that has joined under another name, or a peer that shares the engine, has the very same volume. */
-function isOnNode(view: View, { name }: VolumeBinding, { task: { node = '' }, found }: Question): boolean {
+function isOnNode(view: View, { name }: VolumeBinding, { task: { node = '' }, found }: SlotVolumeQuery): boolean {
   if (volumeOwnerOf(view, name)?.node === node) return true
   return found.some((each) => each.name === sourceOf(name)) && occupantOf(view, node, sourceOf(name)) === undefined
 }
 
 /** True for a volume from before level 8, one that a transfer has created inside a mount, and one that the slot has left here. */
-function isAdoptable(view: View, volume: FoundVolume, name: string, { task: { node = '' }, spec, path }: Question): boolean {
+function isAdoptable(
+  view: View,
+  volume: FoundVolume,
+  name: string,
+  { task: { node = '' }, spec, path }: SlotVolumeQuery,
+): boolean {
   if (volume.path !== path || volume.isAnonymous || !mayBelongTo(spec, volume) || view.volume(name) !== undefined) return false
   const retired = [...view.dataCopies()].find(
     (each) => each.retired && each.sources[0] === volume.name && (nodeOfCopy(view, each)?.id ?? node) === node,

@@ -1,5 +1,10 @@
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
-import { type ControllerLoop, controllerLoop, type Next, type Round } from '../../../control/manager/controllers/controller.js'
+import {
+  type ControllerLoop,
+  type ControllerRound,
+  controllerLoop,
+  type NextRound,
+} from '../../../control/manager/controllers/controller.js'
 import { isOrdinary } from '../../../control/manager/controllers/health.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { chunksOf } from '../../../control/orchestrator/chunks.js'
@@ -83,7 +88,7 @@ export class SlotVolumeController {
     return mayLeaveVolume || !isEmpty(view.automaticVolumes())
   }
 
-  async #round({ view, submit }: Round): Promise<Next> {
+  async #round({ view, submit }: ControllerRound): Promise<NextRound> {
     for (const ops of chunksOf(planSlotVolumes(view, this.#deps.store.time.now()))) await submit(ops)
     const nodes = this.#deps.engines.nodes().filter((node) => nodeLevelOf(node) >= marksLevel)
     const automatic = byNode(view.automaticVolumes(), ({ name }) => volumeOwnerOf(view, name)?.node)

@@ -1,14 +1,14 @@
 /** Finds the single replicas that run without the data of their image's VOLUME. Pure. */
 
-import { type Found, joined, type ProblemContext } from '../../../control/manager/problem-context.js'
-import { closed, type ProblemOutcome, recovered } from '../../../control/manager/problem-outcome.js'
+import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../../control/manager/problem-context.js'
+import { closedBecause, type ProblemOutcome, recovered } from '../../../control/manager/problem-outcome.js'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { pathOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import { restoreCommand } from './events.js'
 import { isSkipped } from './volume-use.js'
 
-export function* findMissedData({ view }: ProblemContext): Generator<Found> {
+export function* findMissedData({ view }: ProblemContext): Generator<FoundProblem> {
   for (const copy of view.dataCopies()) {
     const {
       id,
@@ -26,7 +26,7 @@ export function* findMissedData({ view }: ProblemContext): Generator<Found> {
       severity: 'warning',
       title: `${qualifiedName(service, service.spec.name)} has started without the data of its image's VOLUME ${pathOf(name)}`,
       detail: `${nodeName} has that data${state === 'ready' ? '' : `, and is ${state}`}`,
-      remedy: joined(
+      remedy: joinNonEmpty(
         `${state === 'ready' ? '' : `bring ${nodeName} back, and `}run ${restore}`,
         `or give the data up with skein volume snapshot rm ${id}`,
         'if it never matters, set the path to skip in x-skein-backup.volumes',
@@ -41,5 +41,5 @@ export function* findMissedData({ view }: ProblemContext): Generator<Found> {
 export function endOfMissedData({ view }: ProblemContext, id: string): ProblemOutcome {
   const copy = view.dataCopy(id)
   const isRestored = copy !== undefined && [...view.transfers()].some((each) => each.spare === id && each.phase !== 'failed')
-  return isRestored ? recovered : closed('the data is in use again, was given up, or is marked skip')
+  return isRestored ? recovered : closedBecause('the data is in use again, was given up, or is marked skip')
 }

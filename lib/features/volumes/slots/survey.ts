@@ -18,7 +18,7 @@ import { dropOp } from './plan.js'
 import { hasStarted, mayHoldDatabase, rivalsOf, slotOf, tasksAt, usersOf } from './volume-use.js'
 
 /** An engine's response. It says nothing about records that were written since the question. */
-export interface Survey {
+export interface SlotVolumeSurvey {
   readonly node: string
   readonly found: readonly FoundVolume[]
   /** The node's records as they were before it was asked. */
@@ -40,7 +40,7 @@ export function isReceiving(view: View, node: string): boolean {
 }
 
 /** Records the volumes that the tables lack, and forgets those that the engine lacks. */
-export function surveyOps(view: View, { node, found, before }: Survey): readonly Op[] {
+export function surveyOps(view: View, { node, found, before }: SlotVolumeSurvey): readonly Op[] {
   const present = new Set(found.map(({ name }) => name))
   const goneBindings = automaticOn(view, node).filter(
     (binding) =>

@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import { idFrom } from '../../../control/manager/api/object-id.js'
-import type { Writer } from '../../../control/manager/api/writer.js'
+import type { CommandWriter } from '../../../control/manager/api/writer.js'
 import { isMeantToRun } from '../../../control/orchestrator/task-predicates.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
 import { isActive } from '../../../model/data/transfer.js'
@@ -34,7 +34,7 @@ import { FilesWriter } from './write-files.js'
 
 const never = new AbortController().signal
 
-export function stackMoveHandlers(deps: FilesDeps, { submit, once }: Writer): Handlers<keyof typeof stackMoveMethods> {
+export function stackMoveHandlers(deps: FilesDeps, { submit, once }: CommandWriter): Handlers<keyof typeof stackMoveMethods> {
   const view = () => deps.store.view()
   const arrived = ({ stack, namespace, node }: StackNode, path: string) =>
     deps.store.submit([{ op: 'stackNode.filesArrived', stack, ...inNamespace(namespace), node, paths: [path] }], {

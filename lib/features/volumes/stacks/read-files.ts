@@ -1,7 +1,7 @@
 /** Inspects the project files of a stack on a node, and reads them while its tasks run. */
 
 import { createHash, randomUUID } from 'node:crypto'
-import { memory } from '../../../base/text/size-text.js'
+import { formatMemory } from '../../../base/text/size-text.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
 import { filesLimits } from '../../../model/data/files.js'
 import { isWithin } from '../../../model/data/transfer.js'
@@ -73,7 +73,7 @@ async function* withinLimit(changes: AsyncIterable<Change>): AsyncGenerator<Chan
     if (change.type === 'entry') entries++
     const announcedBytes = change.type === 'progress' ? change.totalBytes : 0
     if (Math.max(sizeBytes, announcedBytes) > bytesMax)
-      throw new PermanentMirrorError(`it holds more than ${memory(bytesMax)}, the limit`)
+      throw new PermanentMirrorError(`it holds more than ${formatMemory(bytesMax)}, the limit`)
     if (entries > entriesMax) throw new PermanentMirrorError(`it holds more than ${entriesMax} files, the limit`)
     yield change
   }

@@ -31,11 +31,11 @@ import type { View } from '../../../protocol/store/view.js'
 import { bindingsOfPath } from '../../../scheduler/index.js'
 import { writeHoldReason } from '../disks/holds.js'
 import { admitSlotVolumes } from '../slots/admit.js'
-import { type Copy, evaluateData } from './data-decision.js'
+import { evaluateData, type InspectedCopy } from './data-decision.js'
 import { leftDataOps } from './left-data.js'
 import { displaceOps, rebindOps } from './rebind.js'
 
-export interface Decision {
+export interface TransferDecision {
   readonly admission: Admission
   readonly ops: readonly Op[]
 }
@@ -45,13 +45,13 @@ interface Mounted {
   readonly isWritten: boolean
 }
 
-const waiting = (ops: readonly Op[] = []): Decision => ({ admission: { type: 'wait' }, ops })
+const waiting = (ops: readonly Op[] = []): TransferDecision => ({ admission: { type: 'wait' }, ops })
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the node's own engine does not answer */
 export async function admitTask(
   { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   { ref, task: id, imagePaths }: { readonly ref: string; readonly task: string; readonly imagePaths: readonly string[] },
-): Promise<Decision> {
+): Promise<TransferDecision> {
   const view = store.view()
   const [task, node] = [view.taskById(id), view.node(ref)]
   // The node is about to be told to stop such a task.
@@ -77,7 +77,7 @@ export async function admitTask(
     const inspection = inspections[index]
     // The inspections may be older than a change of the binding.
     if (inspection === undefined || !isUnchanged(store.view().volume(name), binding)) return waiting()
-    const others = responses.flatMap(({ node: other, response }): Copy[] => {
+    const others = responses.flatMap(({ node: other, response }): InspectedCopy[] => {
       const there = isSought(binding, task) && isCandidate(view, task, name, other) ? response[index] : undefined
       return there === undefined ? [] : [{ node: other.id, nodeName: other.name, inspection: there }]
     })

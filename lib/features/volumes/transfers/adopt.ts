@@ -1,7 +1,7 @@
 /** Finds the volumes of a spec that an engine has already. */
 
 import { SkeinError } from '../../../base/errors.js'
-import { type EngineResponse, type Engines, lookUpMs } from '../../../control/manager/engines/engines.js'
+import { type EngineResponse, lookUpMs, type NodeEngines } from '../../../control/manager/engines/engines.js'
 import { boundVolumesOf, volumesOf } from '../../../model/data/volume.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
@@ -15,14 +15,14 @@ import { hasMarks } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { severalCopies } from './data-decision.js'
 
-export interface Planned {
+export interface PlannedSpec {
   /** The service's id, or an empty text for a service that does not exist yet. */
   readonly service: string
   readonly spec: ResolvedServiceSpec
 }
 
 /** The spec's secrets, configs and networks need not exist yet. */
-export function plannedIn(view: View, namespace: string, service: string, inputSpec: ServiceSpec): Planned {
+export function plannedIn(view: View, namespace: string, service: string, inputSpec: ServiceSpec): PlannedSpec {
   const { resolved } = resolveServiceSpec(inputSpec)
   return { service, spec: placedWithStack(view, { ...resolved, task: { ...resolved.task, ...scopedIn(view, namespace) } }) }
 }
@@ -33,7 +33,11 @@ export type AdoptOp = Extract<Op, { op: 'volume.adopt' }>
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if several engines have a volume, and no constraint chooses between them;
  * ERR_SKEIN_OVER_QUOTA
  */
-export async function adoptVolumes(view: View, engines: Engines, planned: readonly Planned[]): Promise<readonly AdoptOp[]> {
+export async function adoptVolumes(
+  view: View,
+  engines: NodeEngines,
+  planned: readonly PlannedSpec[],
+): Promise<readonly AdoptOp[]> {
   const namespace = planned[0]?.spec.task.namespace
   if (namespace !== undefined)
     rejectTooManyVolumes(
@@ -51,7 +55,7 @@ export async function adoptVolumes(view: View, engines: Engines, planned: readon
 /** Pure. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export function chooseCopies(
   view: View,
-  planned: readonly Planned[],
+  planned: readonly PlannedSpec[],
   responses: readonly EngineResponse<'listVolumes'>[],
 ): readonly AdoptOp[] {
   const copies = new Map<string, { readonly node: Node; readonly isOnNodeDisk: boolean; readonly identity: string }[]>()
@@ -82,7 +86,7 @@ export function chooseCopies(
 }
 
 /** A global service has the volume on every node, and no copy is more right than another. */
-function isPerNode(view: View, planned: readonly Planned[], name: string): boolean {
+function isPerNode(view: View, planned: readonly PlannedSpec[], name: string): boolean {
   return [...view.services()].some(({ id, specVersion }) => {
     const spec = planned.find(({ service }) => service === id)?.spec ?? view.spec(id, specVersion)
     return spec?.mode.isGlobal === true && volumesOf(spec, id, 1).includes(name)

@@ -3,20 +3,20 @@
 import { bindCommand, describeData, isPath, shellName, unseenMark, type VolumeBinding } from '../../../model/data/volume.js'
 import type { DataInspection } from '../../../runtime/drivers/engine-store.js'
 
-export interface Copy {
+export interface InspectedCopy {
   readonly node: string
   readonly nodeName: string
   readonly inspection: DataInspection
 }
 
-export interface DataQuestion {
+export interface DataQuery {
   readonly binding: Pick<VolumeBinding, 'name' | 'hasData' | 'mark' | 'awaits' | 'acceptsWriters'>
   /** The name of the task's service. Absent below level 8, where nobody could accept its twin. */
   readonly service?: string | undefined
   readonly isWritten: boolean
-  readonly here: Copy
+  readonly here: InspectedCopy
   /** What the other nodes have. It matters only for a binding without data. */
-  readonly others: readonly Copy[]
+  readonly others: readonly InspectedCopy[]
   /** False if other data holds the task on its node. */
   readonly mayMove: boolean
 }
@@ -25,11 +25,11 @@ export type DataDecision =
   /** `mark`: the data has a new identity. */
   | { readonly type: 'go'; readonly mark?: string }
   | { readonly type: 'wait'; readonly why: string }
-  | { readonly type: 'move'; readonly to: Copy }
+  | { readonly type: 'move'; readonly to: InspectedCopy }
 
 const go: DataDecision = { type: 'go' }
 
-export function evaluateData(question: DataQuestion): DataDecision {
+export function evaluateData(question: DataQuery): DataDecision {
   const { binding, service, isWritten, here } = question
   if (binding.awaits === 'creation') return go
   if (binding.awaits === 'restore')
@@ -48,7 +48,7 @@ export function evaluateData(question: DataQuestion): DataDecision {
   )
 }
 
-function evaluateUsed({ binding: { name, mark }, here: { nodeName, inspection } }: DataQuestion): DataDecision {
+function evaluateUsed({ binding: { name, mark }, here: { nodeName, inspection } }: DataQuery): DataDecision {
   const command = bindCommand(name, nodeName)
   if (inspection.state === 'unknown' || (inspection.state === 'missing' && mark === unseenMark)) return go
   if (inspection.state === 'missing')
@@ -71,9 +71,10 @@ export function mayBeSame(mark: string | undefined, found: string): boolean {
   )
 }
 
-function evaluateFirstUse({ binding: { name }, here, others, mayMove }: DataQuestion): DataDecision {
+function evaluateFirstUse({ binding: { name }, here, others, mayMove }: DataQuery): DataDecision {
   // An unbound volume of this cluster was never used, or its data was given up.
-  const hasData = ({ inspection }: Copy): boolean => inspection.state === 'present' && !inspection.isEmpty && !inspection.isOurs
+  const hasData = ({ inspection }: InspectedCopy): boolean =>
+    inspection.state === 'present' && !inspection.isEmpty && !inspection.isOurs
   if (here.inspection.state === 'unknown' || (isPath(name) && hasData(here))) return go
   const copies = [here, ...others].filter(hasData)
   const [only] = copies
@@ -84,7 +85,7 @@ function evaluateFirstUse({ binding: { name }, here, others, mayMove }: DataQues
   return wait(`the ${describeData(name)} is on ${only.nodeName}, but the task's other data is on ${here.nodeName}; ${hint}`)
 }
 
-export function severalCopies(name: string, copies: readonly Pick<Copy, 'nodeName'>[]): string {
+export function severalCopies(name: string, copies: readonly Pick<InspectedCopy, 'nodeName'>[]): string {
   const nodes = copies.map(({ nodeName }) => nodeName).sort()
   const more = nodes.length > 5 ? ` and ${nodes.length - 5} more` : ''
   return `the ${describeData(name)} exists on ${nodes.slice(0, 5).join(', ')}${more}; choose the copy that has the data with \`${bindCommand(name)}\``

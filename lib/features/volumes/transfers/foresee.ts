@@ -1,6 +1,6 @@
 /** Names an image's own VOLUME before any task is created, for plans and for deploys that do not wait. */
 
-import type { Engines } from '../../../control/manager/engines/engines.js'
+import type { NodeEngines } from '../../../control/manager/engines/engines.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { imageWarning } from '../../../model/data/outcome-messages.js'
 import { storageLocationsOf } from '../../../model/data/storage-locations.js'
@@ -16,7 +16,7 @@ const withinMs = 1_000
 
 /** Undefined if no engine has the image yet. If bound data holds the task on its node, only a VOLUME inside a mount is named. */
 export async function imageVolumeWarning(
-  engines: Pick<Engines, 'nodes' | 'callAll'>,
+  engines: Pick<NodeEngines, 'nodes' | 'callAll'>,
   spec: ServiceSpec,
   owner: Scoped = {},
 ): Promise<string | undefined> {

@@ -5,7 +5,7 @@ import { pause } from '../../../base/pause.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import { idFrom } from '../../../control/manager/api/object-id.js'
-import type { Writer } from '../../../control/manager/api/writer.js'
+import type { CommandWriter } from '../../../control/manager/api/writer.js'
 import { isOrdinary } from '../../../control/manager/controllers/health.js'
 import { isServing } from '../../../control/orchestrator/task-predicates.js'
 import { copyPlan, copyTargetFor, noOtherNode } from '../../../control/orchestrator/volumes/plan-copies.js'
@@ -63,7 +63,7 @@ const never = new AbortController().signal
 
 export function transferHandlers(
   deps: ControlDeps & { readonly bulk: Bulk },
-  { submit, once }: Writer,
+  { submit, once }: CommandWriter,
   finished: FinishedTransfers,
 ): Handlers<keyof typeof transferMethods> {
   const { engines, bulk, clock } = deps

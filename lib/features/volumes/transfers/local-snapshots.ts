@@ -1,6 +1,6 @@
 /** Keeps a fifth of the disk free of the scheduled snapshots that a single server stores beside their data. */
 import { timerMaxMs } from '../../../base/clock.js'
-import { memory } from '../../../base/text/size-text.js'
+import { formatMemory } from '../../../base/text/size-text.js'
 import { planSpace } from '../../../control/orchestrator/volumes/snapshot-space.js'
 import { isActive, type Transfer } from '../../../model/data/transfer.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -8,7 +8,7 @@ import type { DiskRoom } from '../../../runtime/drivers/engine-data.js'
 import { reserveOf } from '../../../runtime/files/mirror/disk.js'
 import { faultOfData } from './begin.js'
 import { routeOf } from './locations.js'
-import { survey } from './safeguards.js'
+import { surveyData } from './safeguards.js'
 import { awaitDeletions, dropOps, expectedBytes, marginBytes, shortageOp } from './snapshot-costs.js'
 
 type Deps = Parameters<typeof awaitDeletions>[0]
@@ -25,7 +25,7 @@ export function bytesAboveFifth({ sizeBytes, freeBytes }: DiskRoom): number {
 /** Runs before the first byte is copied, and deletes older snapshots if that is enough. Resolves with why there is no space. */
 export async function lackBeforeCopy(deps: Deps, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
   const [{ store }, { from, names }] = [deps, transfer]
-  const found = await survey(deps, from.node, transfer, routeOf(transfer).sent, { withinMs: timerMaxMs, signal })
+  const found = await surveyData(deps, from.node, transfer, routeOf(transfer).sent, { withinMs: timerMaxMs, signal })
   signal.throwIfAborted()
   if (found === undefined)
     return (await faultOfData(deps, names, from.node, false)) ?? `${from.nodeName} cannot measure the data and its disk`
@@ -61,5 +61,5 @@ export async function finishLocal(
 
 /** Managers recognise "the disk is full"; see `model/legacy-text/transfer`. */
 function skipped({ to }: Transfer, lackingBytes: number): string {
-  return `it was skipped, because the disk is full: ${to.nodeName} needs ${memory(lackingBytes)} more to keep a fifth of it free`
+  return `it was skipped, because the disk is full: ${to.nodeName} needs ${formatMemory(lackingBytes)} more to keep a fifth of it free`
 }

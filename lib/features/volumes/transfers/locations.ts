@@ -13,7 +13,7 @@ export function snapshotLocationsOf(copy: Pick<DataCopy, 'id' | 'kind' | 'source
 }
 
 /** What the present pass of a transfer reads, and what it writes on the target. */
-export interface Route {
+export interface PassRoute {
   /** The id under which the nodes know the pass. */
   readonly id: string
   readonly from: NodeRef
@@ -21,7 +21,7 @@ export interface Route {
   readonly received: readonly DataPlace[]
 }
 
-export function routeOf(transfer: Transfer): Route {
+export function routeOf(transfer: Transfer): PassRoute {
   const { kind, parts, from, to, leg, safeguards: { isStaged = false, saved = [] } = {} } = transfer
   const [id, sources] = [legIdOf(transfer.id, leg), parts.map(({ source }) => source)]
   if (leg === 'save' || leg === 'revert') {

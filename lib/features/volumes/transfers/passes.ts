@@ -40,7 +40,7 @@ export async function submitAll({ store }: PassDeps, ops: readonly Op[], signal:
 }
 
 /** Runs a copy's `before`, checks a restore's copy, or lets the target fetch the images while the tasks still run. */
-export async function prepare(deps: PassDeps, transfer: Transfer, signal: AbortSignal): Promise<void> {
+export async function prepareTransfer(deps: PassDeps, transfer: Transfer, signal: AbortSignal): Promise<void> {
   const { id, kind, names, to, stack } = transfer
   const lack = isLocalSnapshot(transfer) ? await lackBeforeCopy(deps, transfer, signal) : undefined
   if (lack !== undefined) throw new PermanentError(lack)
@@ -182,7 +182,7 @@ async function warnOf(deps: PassDeps, id: string, texts: readonly string[], sign
 }
 
 /** Writes the entry that switches the bindings, with what identifies the data on the target. */
-export async function finish(deps: PassDeps, transfer: Transfer, signal: AbortSignal): Promise<void> {
+export async function finishTransfer(deps: PassDeps, transfer: Transfer, signal: AbortSignal): Promise<void> {
   const { id, kind, parts, to, pass, spare = '' } = transfer
   const sources = kind === 'copy' ? [] : parts.map(({ source }) => source)
   const inspections =

@@ -10,10 +10,10 @@ import type { Op } from '../../../protocol/store/command.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { bindingsOfPath, couldRun, tiedTo } from '../../../scheduler/index.js'
-import type { AdoptOp, Planned } from './adopt.js'
+import type { AdoptOp, PlannedSpec } from './adopt.js'
 
 /** Only first slots are reserved. The scheduler ties the volumes of further slots. */
-export function reserveOps(view: View, planned: readonly Planned[], adopted: readonly AdoptOp[]): readonly Op[] {
+export function reserveOps(view: View, planned: readonly PlannedSpec[], adopted: readonly AdoptOp[]): readonly Op[] {
   const members = planned.map(({ service, spec }) => {
     // A name that holds the id of a new service is not known yet.
     const known = new Set(dataOf(spec, `${service}x`, 1).map(({ name }) => name))

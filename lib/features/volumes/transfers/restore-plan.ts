@@ -16,7 +16,7 @@ import { boundVolumesOfTask, volumeOwnerOf } from '../../../protocol/store/resou
 import { slotLabelsOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { checkTarget, faultOfData, firstOf, inspectTimeoutMs, sameNamespace, type TransferDeps, transferError } from './begin.js'
-import { safeguarded } from './safeguards.js'
+import { withSafeguards } from './safeguards.js'
 
 interface RestoreRequest {
   /** The binding that the operator has named. */
@@ -78,7 +78,7 @@ export async function restorePlan(
     const plan: TransferPlan = { id, kind: 'restore', names, parts, ...ends, ...(copy.id && { spare: copy.id }) }
     await checkTarget(deps, plan, target)
     const present = chosen.flatMap(({ source, owner, state }) => (owner?.id === target.id && state !== 'missing' ? source : []))
-    return sourceNode === undefined ? plan : await safeguarded(deps, plan, present)
+    return sourceNode === undefined ? plan : await withSafeguards(deps, plan, present)
   })
 }
 

@@ -1,7 +1,7 @@
 /** Checks a restore's copy and its target's space before anything stops, and chooses the safeguards. It changes nothing. */
 
 import { timerMaxMs } from '../../../base/clock.js'
-import { memory } from '../../../base/text/size-text.js'
+import { formatMemory } from '../../../base/text/size-text.js'
 import { type RestoreSpace, spaceForRestore } from '../../../control/orchestrator/volumes/restore-space.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import { noUndoWarning, safeguardsLevel } from '../../../model/data/restore.js'
@@ -17,7 +17,7 @@ import { originOf, routeOf } from './locations.js'
 import { visibleLocations } from './seen-data.js'
 
 /** @param present The sources whose data the restore overwrites. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function safeguarded(deps: TransferDeps, plan: TransferPlan, present: readonly string[]): Promise<TransferPlan> {
+export async function withSafeguards(deps: TransferDeps, plan: TransferPlan, present: readonly string[]): Promise<TransferPlan> {
   const {
     from,
     to,
@@ -29,12 +29,12 @@ export async function safeguarded(deps: TransferDeps, plan: TransferPlan, presen
   if (isCopyPath(name) && deps.store.view().dataCopy(plan.spare ?? '')?.kind === 'upload') await rejectUnseenUpload(deps, plan)
   if (present.length === 0) return plan
   const bound = present.map((source) => ({ source }))
-  const [copy, target] = await Promise.all([survey(deps, from.node, plan, places), survey(deps, to.node, plan, bound)])
+  const [copy, target] = await Promise.all([surveyData(deps, from.node, plan, places), surveyData(deps, to.node, plan, bound)])
   if (copy?.places.includes(null)) throw copyIsGone(plan)
   if (target?.stranger !== undefined)
     throw transferError(`the container ${target.stranger} on ${to.nodeName} uses the ${describeData(name)}; stop it first`)
   const { fits = 'everything', lackingBytes = 0 } = restoreSpaceOf(deps, plan, present, [copy, target]) ?? {}
-  const lack = `${to.nodeName} needs ${memory(lackingBytes)} more disk space`
+  const lack = `${to.nodeName} needs ${formatMemory(lackingBytes)} more disk space`
   if (fits === 'nothing')
     throw transferError(
       `the ${describeData(name)} is unchanged, because the disk is full: ${lack} for the new data; free some space there`,
@@ -55,7 +55,7 @@ export async function safeguarded(deps: TransferDeps, plan: TransferPlan, presen
 export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
   const [save, write] = [routeOf(transfer), routeOf({ ...transfer, leg: 'write' })]
   const walk = (node: string, locations: readonly DataPlace[]) =>
-    survey(deps, node, transfer, locations, { withinMs: timerMaxMs, signal })
+    surveyData(deps, node, transfer, locations, { withinMs: timerMaxMs, signal })
   const { to, safeguards: { saved = [] } = {} } = transfer
   const [copy, target, undo] = await Promise.all([
     walk(write.from.node, write.sent),
@@ -65,7 +65,7 @@ export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, si
   const { fits, lackingBytes = 0 } = restoreSpaceOf(deps, transfer, saved, [copy, target]) ?? {}
   const moreBytes = (undo?.places ?? []).reduce((left, location) => left - (location?.usedBytes ?? 0), lackingBytes)
   if (fits !== 'nothing' || moreBytes <= 0) return undefined
-  return `${to.nodeName} needs ${memory(moreBytes)} more disk space for the new data; free some space there`
+  return `${to.nodeName} needs ${formatMemory(moreBytes)} more disk space for the new data; free some space there`
 }
 
 /** A client before 0.6.0 unpacks a plain archive beside the folder that the tasks of sent files see. */
@@ -96,7 +96,7 @@ function canCheck(node: Node | undefined): node is Node {
 }
 
 /** Undefined for an older release, and for data that cannot be walked in time. The passes then find out what is wrong. */
-export async function survey(
+export async function surveyData(
   deps: TransferDeps,
   id: string,
   { names }: TransferPlan,

@@ -4,17 +4,30 @@ import { pause } from '../../../base/pause.js'
 import {
   type ControllerDeps,
   type ControllerLoop,
+  type ControllerRound,
   controllerLoop,
-  type Round,
 } from '../../../control/manager/controllers/controller.js'
-import { isCaughtUpAfter, opsAfterSetback, type TransferWork, workOf } from '../../../control/orchestrator/volumes/work.js'
+import {
+  isCaughtUpAfter,
+  opsAfterTransferFailure,
+  type TransferWork,
+  workOf,
+} from '../../../control/orchestrator/volumes/work.js'
 import { legIdsOf } from '../../../model/data/restore.js'
 import { type DataCopy, isActive, type Transfer } from '../../../model/data/transfer.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
 import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { mayBeSame } from './data-decision.js'
 import { snapshotLocationsOf } from './locations.js'
-import { engineCallTimeoutMs, finish, type PassDeps, PermanentError, prepare, runPass, submitAll } from './passes.js'
+import {
+  engineCallTimeoutMs,
+  finishTransfer,
+  type PassDeps,
+  PermanentError,
+  prepareTransfer,
+  runPass,
+  submitAll,
+} from './passes.js'
 
 /** Between the passes of a transfer whose tasks may not stop yet. */
 const refreshMs = 15_000
@@ -41,7 +54,7 @@ export class TransferController {
     })
   }
 
-  #round({ view, spawn }: Round): void {
+  #round({ view, spawn }: ControllerRound): void {
     for (const [step, isPointless] of this.#steps) if (isPointless()) step.abort()
     for (const transfer of view.transfers()) if (isActive(transfer)) spawn(`transfer ${transfer.id}`, () => this.#tend(transfer))
     for (const copy of view.dataCopies()) if (copy.isDropped) spawn(`spare ${copy.id}`, () => this.#discard(copy))
@@ -67,12 +80,12 @@ export class TransferController {
       } catch (error) {
         const now = store.view().transfer(id)
         if (step.signal.aborted || now === undefined) continue
-        const setback = {
+        const failure = {
           why: withoutScopes(messageOf(error)),
           isFinal: error instanceof PermanentError,
           errorsInARow: ++count.errors,
         }
-        await submitAll(this.#deps, opsAfterSetback(now, setback), stopping).catch(() => undefined) // the next attempt reports again
+        await submitAll(this.#deps, opsAfterTransferFailure(now, failure), stopping).catch(() => undefined) // the next attempt reports again
         await pause(clock, 500 * 2 ** Math.min(count.errors, 6), step.signal)
       } finally {
         this.#steps.delete(step)
@@ -84,13 +97,13 @@ export class TransferController {
   }
 
   async #do(work: TransferWork, was: Transfer, count: { passes: number }, signal: AbortSignal): Promise<void> {
-    if (work === 'prepare') return await prepare(this.#deps, was, signal)
+    if (work === 'prepare') return await prepareTransfer(this.#deps, was, signal)
     const [{ id, leg = 'write' }, pass] = [was, was.pass + 1]
     await submitAll(this.#deps, [{ op: 'transfer.pass', id, pass: was.pass }], signal)
     const { changedBytes, totalBytes: sizeBytes } = await runPass(this.#deps, { ...was, pass }, signal)
     if (leg === 'fetch' || (leg !== 'write' && work === 'last-pass'))
       return await submitAll(this.#deps, [{ op: 'transfer.endLeg', id, pass, sizeBytes }], signal)
-    if (work === 'last-pass') return await finish(this.#deps, { ...was, pass }, signal)
+    if (work === 'last-pass') return await finishTransfer(this.#deps, { ...was, pass }, signal)
     if (work === 'early-pass' && isCaughtUpAfter(this.#deps.store.view(), was, ++count.passes, changedBytes))
       await submitAll(this.#deps, [{ op: 'transfer.report', id, pass, isCaughtUp: true, reason: '' }], signal)
   }

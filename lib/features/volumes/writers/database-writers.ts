@@ -1,9 +1,9 @@
 /** Lists a database directory that has several writers as a problem. */
 
-import { controllerLoop, type Next, type Round } from '../../../control/manager/controllers/controller.js'
+import { type ControllerRound, controllerLoop, type NextRound } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
-import type { Found, ProblemContext } from '../../../control/manager/problem-context.js'
-import { type ProblemOutcome, recovered, unknown } from '../../../control/manager/problem-outcome.js'
+import type { FoundProblem, ProblemContext } from '../../../control/manager/problem-context.js'
+import { type ProblemOutcome, recovered, unknownBecause } from '../../../control/manager/problem-outcome.js'
 import { describeData } from '../../../model/data/volume.js'
 import { listOf } from '../../../model/nodes/host-measures.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
@@ -37,7 +37,7 @@ export class DatabaseWriters {
     })
   }
 
-  *find({ view }: ProblemContext): Generator<Found> {
+  *find({ view }: ProblemContext): Generator<FoundProblem> {
     for (const { key, node, name, writers, isDatabase } of sharedData(view)) {
       const [service, other] = new Set(writers.values())
       if (service === undefined || !(isDatabase || this.#searches.get(key)?.isFound)) continue
@@ -59,10 +59,10 @@ export class DatabaseWriters {
 
   end({ view }: ProblemContext, key: string): ProblemOutcome {
     const isShared = sharedData(view).some((data) => data.key === key)
-    return isShared ? unknown('it still has several writers, but its node has not reported a database') : recovered
+    return isShared ? unknownBecause('it still has several writers, but its node has not reported a database') : recovered
   }
 
-  async #search({ view, signal }: Round): Promise<Next> {
+  async #search({ view, signal }: ControllerRound): Promise<NextRound> {
     const { clock } = this.#deps
     const open = new Map(sharedData(view).flatMap((data) => (data.isDatabase ? [] : [[data.key, data]])))
     for (const key of this.#searches.keys()) if (!open.has(key)) this.#searches.delete(key)

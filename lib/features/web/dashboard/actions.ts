@@ -5,7 +5,7 @@ import * as v from 'valibot'
 import { SkeinError } from '../../../base/errors.js'
 import { defaultNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import type { Action } from './protocol.js'
+import type { DashboardAction } from './protocol.js'
 
 /** The longest queue name and job id fit, even if JSON escapes every character. */
 const bodyBytesMax = 1_536
@@ -30,7 +30,7 @@ const methods = {
 } as const
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export async function readAction(request: IncomingMessage): Promise<Action> {
+export async function readAction(request: IncomingMessage): Promise<DashboardAction> {
   const fits = Number(request.headers['content-length']) <= bodyBytesMax
   const body = fits ? await json(request).catch(() => undefined) : undefined
   if (v.is(schema, body)) return body
@@ -39,7 +39,7 @@ export async function readAction(request: IncomingMessage): Promise<Action> {
 }
 
 /** @param cluster May read all namespaces at once. A change must name one. */
-export async function carryOut(cluster: Cluster, action: Action): Promise<unknown> {
+export async function carryOut(cluster: Cluster, action: DashboardAction): Promise<unknown> {
   const { verb, target } = action
   if (verb === 'drain' || verb === 'activate') return await cluster.namespace(defaultNamespace).nodes[verb](target)
   if (verb === 'rollbackStack') {
@@ -62,7 +62,7 @@ export async function carryOut(cluster: Cluster, action: Action): Promise<unknow
   return await services[methods[verb]](service.id)
 }
 
-async function changeJob(cluster: Cluster, { verb, target, id }: Extract<Action, { id: string }>): Promise<void> {
+async function changeJob(cluster: Cluster, { verb, target, id }: Extract<DashboardAction, { id: string }>): Promise<void> {
   const { queues, name } = scopeOf(cluster, target)
   const { change, failureReason } = {
     retryJob: { change: () => queues.retry(name, { ids: [id], deadlineMs: 10_000 }), failureReason: 'is no longer dead' },

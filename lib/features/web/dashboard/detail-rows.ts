@@ -1,6 +1,6 @@
 /** Turns versions, runs, releases and plans into what the page shows. Pure. */
 
-import { memory } from '../../../base/text/size-text.js'
+import { formatMemory } from '../../../base/text/size-text.js'
 import { linesOfFates } from '../../../model/data/fate-lines.js'
 import { clipped } from '../../../model/event.js'
 import type { DrainedService, FieldChange } from '../../../model/tasks/service-plan.js'
@@ -11,10 +11,16 @@ import type { Volume } from '../../../protocol/contract/data/volumes.js'
 import type { StackRelease } from '../../../protocol/contract/releases.js'
 import type { ServiceVersion } from '../../../protocol/contract/rollouts.js'
 import type { PastRun } from '../../../protocol/contract/service-state.js'
-import type { Line, ReleaseRow, RunRow, Tone, VersionRow, VolumeRow } from './protocol.js'
+import type { PlanLine, ReleaseRow, RunRow, StatusTone, VersionRow, VolumeRow } from './protocol.js'
 import { compareTones } from './summary.js'
 
-const tones: Readonly<Record<string, Tone>> = { good: 'ok', succeeded: 'ok', failed: 'bad', 'timed-out': 'bad', running: 'busy' }
+const tones: Readonly<Record<string, StatusTone>> = {
+  good: 'ok',
+  succeeded: 'ok',
+  failed: 'bad',
+  'timed-out': 'bad',
+  running: 'busy',
+}
 
 /** A host has HTTPS if any of its routes has a certificate. */
 export function routeUrls(routes: readonly Route[], ports: HttpPorts = { http: 80, https: 443 }): string[] {
@@ -82,8 +88,8 @@ export function releaseRow({ number, at, by, outcome, reason, rollbackTo, change
 }
 
 /** One line for each service, the worst first. */
-export function drainLines(plans: readonly DrainedService[]): Line[] {
-  const lines = plans.map(({ name, steps, isCut, leastRunning, unplaced, data = [] }): Line => {
+export function drainLines(plans: readonly DrainedService[]): PlanLine[] {
+  const lines = plans.map(({ name, steps, isCut, leastRunning, unplaced, data = [] }): PlanLine => {
     const tasks = (count: number): string => `${isCut ? 'over ' : ''}${count} ${count === 1 ? 'task' : 'tasks'}`
     const moves = steps.filter(({ to }) => to !== undefined)
     const targets = clipped([...new Set(moves.map(({ to }) => to))].join(', '))
@@ -109,7 +115,7 @@ export function volumeRow(volume: Volume): VolumeRow {
     name: qualifiedName(volume, name),
     nodeName,
     services: services.map((service) => (service.includes('/') ? service : qualifiedName(volume, service))),
-    size: sizeBytes === undefined ? 'unknown' : memory(sizeBytes),
+    size: sizeBytes === undefined ? 'unknown' : formatMemory(sizeBytes),
     copiedAtMs: copiedAt?.getTime(),
     backedUpAtMs: volume.backedUpAt?.getTime(),
     isCopyOverdue,

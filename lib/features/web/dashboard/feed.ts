@@ -7,11 +7,11 @@ import type { Clock } from '../../../base/clock.js'
 import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import type { EventRow, ProblemRow, Rows } from './protocol.js'
+import type { DashboardRows, EventRow, ProblemRow } from './protocol.js'
 import { QueueMeter } from './queue-rows.js'
 import { ofOlderCluster } from './reads.js'
 import { eventRow, incompleteListRow, nodeRow, problemRows, serviceRow, statusRow, taskRows, usageRow } from './rows.js'
-import { Tables } from './tables.js'
+import { DashboardTables } from './tables.js'
 
 /** With `queues`, nothing else is requested, because each rejection would enter the audit trail. */
 export type FeedScope = 'all' | 'queues'
@@ -29,12 +29,12 @@ const usageEveryMs = 2_000
 /** Task failures are counted apart, so that a crash loop cannot push out who changed what. */
 const eventsRetained = { tasks: 50, others: 500 }
 
-export class Feed {
-  readonly tables = new Tables()
+export class DashboardFeed {
+  readonly tables = new DashboardTables()
   readonly #cluster: Cluster
   readonly #clock: Clock
   readonly #stopping = new AbortController()
-  readonly #faults = new Map<string, Rows['faults']>()
+  readonly #faults = new Map<string, DashboardRows['faults']>()
   readonly #meter = new QueueMeter()
   #changes = 0
 
@@ -85,10 +85,10 @@ export class Feed {
     this.#stopping.abort()
   }
 
-  #keepListed<Name extends keyof Rows, Item>(
+  #keepListed<Name extends keyof DashboardRows, Item>(
     name: Name,
     list: () => Promise<{ readonly items: readonly Item[] }>,
-    rowsOf: (items: readonly Item[]) => readonly Rows[Name][],
+    rowsOf: (items: readonly Item[]) => readonly DashboardRows[Name][],
   ): void {
     let last = { changes: -1, atMs: Number.NEGATIVE_INFINITY, restMs: 0 }
     void this.#repeat(name, async () => {
@@ -154,7 +154,7 @@ export class Feed {
     }
   }
 
-  #publish<Name extends keyof Rows>(name: Name, rows: readonly Rows[Name][]): void {
+  #publish<Name extends keyof DashboardRows>(name: Name, rows: readonly DashboardRows[Name][]): void {
     this.tables.replace(name, rows)
     this.#clearFault(name)
   }

@@ -10,11 +10,11 @@ import { pause } from '../../../base/pause.js'
 import { allNamespaces } from '../../../model/tenants/namespace.js'
 import type { AccessKey } from '../../../protocol/contract/access.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import { digestOf, issue } from './admission.js'
+import { digestOf, issueSecret } from './link-key-auth.js'
 import { groupBy } from './summary.js'
 import { Viewer } from './viewer.js'
 
-export type Connect = (
+export type ConnectWithKey = (
   url: string,
   o: { readonly signal: AbortSignal; readonly discover: boolean },
 ) => Promise<Cluster & AsyncDisposable>
@@ -46,14 +46,14 @@ export function accessTokenIn(text: string): string | undefined {
 }
 
 export class KeySessions {
-  readonly #deps: { readonly cluster: Cluster; readonly clock: Clock; readonly connect: Connect }
+  readonly #deps: { readonly cluster: Cluster; readonly clock: Clock; readonly connect: ConnectWithKey }
   /** By the key's id. `sessions` holds the digests of tokens. */
   readonly #keys = new Map<string, SignedInKey & { readonly sessions: Map<string, true> }>()
   readonly #stopping = new AbortController()
   readonly #watches = new Set<Promise<void>>()
   #attempts = 0
 
-  constructor(deps: { readonly cluster: Cluster; readonly clock: Clock; readonly connect: Connect }) {
+  constructor(deps: { readonly cluster: Cluster; readonly clock: Clock; readonly connect: ConnectWithKey }) {
     this.#deps = deps
   }
 
@@ -81,7 +81,7 @@ export class KeySessions {
         client = undefined
       }
       known.usedMs = this.#deps.clock.now()
-      return issue(known.sessions, true, sessionsPerKeyMax)
+      return issueSecret(known.sessions, true, sessionsPerKeyMax)
     } finally {
       this.#attempts--
       cancel()

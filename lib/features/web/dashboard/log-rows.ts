@@ -4,7 +4,7 @@
  */
 import { setMaxListeners } from 'node:events'
 import { Channel } from '../../../base/async/channel.js'
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { isSkeinError } from '../../../base/errors.js'
 import { invalidOption } from '../../../model/options.js'
 import { LogPosition } from '../../../model/tasks/log-position.js'
@@ -57,7 +57,7 @@ export async function* logRows(
 
 /** @param sign 1 reads the oldest lines, and -1 the newest. */
 async function pageOf(sources: readonly Source[], grep: string, count: number, sign: 1 | -1) {
-  const limit = limited(searchesAtOnce)
+  const limit = limitConcurrency(searchesAtOnce)
   const responses = await Promise.all(sources.map((source) => limit(() => readLinePage(source, grep, count, sign))))
   const all = responses.flatMap(({ lines }) => lines).sort((a, b) => msOf(a) - msOf(b))
   // The page ends where the first response ends, or where it has enough.

@@ -1,9 +1,9 @@
 /** Decides which lines the log page holds, and in which order it shows them. Pure. */
 import { TraceFinder } from '../../../model/tasks/log-text.js'
-import type { LogRow, Tone } from './protocol.js'
+import type { LogRow, StatusTone } from './protocol.js'
 
 /** All lines between two times, oldest first. */
-export interface Stretch {
+export interface LogWindow {
   readonly rows: readonly LogRow[]
   /** The lines up to this time are not loaded. Absent at the log's start. */
   readonly earlierMs?: number | undefined
@@ -24,8 +24,8 @@ export function withNewRows(rows: readonly LogRow[], added: readonly LogRow[]): 
 }
 
 /** Drops the whole milliseconds that are farthest from the reader's row, until the rest is within the limit. */
-export function trimmed(stretch: Stretch, reading: LogRow | undefined, limit = bufferMax): Stretch {
-  const { rows } = stretch
+export function trimLogWindow(logWindow: LogWindow, reading: LogRow | undefined, limit = bufferMax): LogWindow {
+  const { rows } = logWindow
   const at = indexOf(rows, reading)
   let [first, last, chars] = [0, rows.length - 1, rows.reduce((sum, { text }) => sum + text.length, 0)]
   while (first < last && (last - first >= limit.rows || chars > limit.chars))
@@ -34,8 +34,8 @@ export function trimmed(stretch: Stretch, reading: LogRow | undefined, limit = b
   const retained = rows.filter(({ atMs }) => atMs >= firstMs && atMs <= lastMs)
   return {
     rows: retained,
-    earlierMs: retained[0] === rows[0] ? stretch.earlierMs : firstMs - 1,
-    laterMs: retained.at(-1) === rows.at(-1) ? stretch.laterMs : lastMs + 1,
+    earlierMs: retained[0] === rows[0] ? logWindow.earlierMs : firstMs - 1,
+    laterMs: retained.at(-1) === rows.at(-1) ? logWindow.laterMs : lastMs + 1,
   }
 }
 
@@ -85,7 +85,7 @@ export function markOf({ task, text }: LogRow): string {
   return (hash >>> 0).toString(36)
 }
 
-export function toneOfLevel(level: string): Tone {
+export function toneOfLevel(level: string): StatusTone {
   if (/^(?:err|fatal|crit|d?panic|alert|emerg|severe)/i.test(level)) return 'bad'
   return /^warn/i.test(level) ? 'warn' : /^(?:info|notice)/i.test(level) ? 'busy' : 'off'
 }

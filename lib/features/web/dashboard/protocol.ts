@@ -1,10 +1,10 @@
 /** What the dashboard's server and its page exchange. Streams carry one JSON value a line. */
 
-export type Access = 'read' | 'operate'
-export type Tone = 'ok' | 'busy' | 'warn' | 'bad' | 'off'
+export type SessionAccess = 'read' | 'operate'
+export type StatusTone = 'ok' | 'busy' | 'warn' | 'bad' | 'off'
 
 /** The identity of a session, and the actions that its page offers. */
-export interface Identity {
+export interface SessionIdentity {
   readonly name: string
   readonly mayOperate: boolean
   readonly mayDrain: boolean
@@ -15,13 +15,13 @@ export interface Identity {
 }
 
 /** The response to `GET /api/session`. `identity` is absent without a session. */
-export interface Greeting {
+export interface SessionResponse {
   /** The request came over TLS or loopback. Otherwise the page must not ask for an access key. */
   readonly acceptsKeys: boolean
-  readonly identity: Identity | undefined
+  readonly identity: SessionIdentity | undefined
 }
 
-export interface Amounts {
+export interface ResourceAmounts {
   readonly cpus: number
   readonly memoryBytes: number
 }
@@ -52,8 +52,8 @@ export interface NodeRow {
   /** The host's name and system, and skein's release. */
   readonly facts: readonly string[]
   readonly labels: readonly string[]
-  readonly capacity: Amounts
-  readonly reserved: Amounts
+  readonly capacity: ResourceAmounts
+  readonly reserved: ResourceAmounts
 }
 
 export interface ServiceRow {
@@ -80,13 +80,13 @@ export interface ServiceRow {
   /** `lines`: the driver runs commands, but has no terminal. */
   readonly shell: 'terminal' | 'lines' | undefined
   readonly state: string
-  readonly tone: Tone
+  readonly tone: StatusTone
   readonly why: string
   /** Present while a rollout is under way or paused. */
   readonly rollout: { readonly done: number; readonly failed: number; readonly total: number } | undefined
 }
 
-export interface TaskRow {
+export interface DashboardTaskRow {
   readonly id: string
   readonly service: string
   readonly serviceName: string
@@ -94,7 +94,7 @@ export interface TaskRow {
   readonly node: string | undefined
   readonly version: number
   readonly state: string
-  readonly tone: Tone
+  readonly tone: StatusTone
   readonly why: string
   readonly createdAtMs: number
   /** The earlier attempts of this version in the slot that ended by themselves. `3+`: the history reaches no further. */
@@ -106,7 +106,7 @@ export interface ProblemRow {
   readonly id: string
   /** The position in the cluster's list, which has the worst first. */
   readonly rank: number
-  readonly tone: Tone
+  readonly tone: StatusTone
   readonly title: string
   readonly detail: string
   readonly remedy: string
@@ -134,7 +134,7 @@ export interface DashboardMetrics {
   readonly hostMemoryBytes?: number
 }
 
-export interface UsageRow extends DashboardMetrics {
+export interface DashboardUsageRow extends DashboardMetrics {
   /** The id of a service, a node or a task. */
   readonly id: string
 }
@@ -160,7 +160,7 @@ export interface QueueRow {
   readonly id: string
   readonly name: string
   readonly state: string
-  readonly tone: Tone
+  readonly tone: StatusTone
   readonly counts: Readonly<Record<JobState, number>>
   readonly schedules: number
   readonly oldestWaitingMs: number
@@ -210,23 +210,23 @@ export interface JobDetails extends JobRow {
   }[]
 }
 
-export interface Rows {
+export interface DashboardRows {
   readonly queues: QueueRow
   readonly status: StatusRow
   readonly nodes: NodeRow
   readonly services: ServiceRow
-  readonly tasks: TaskRow
+  readonly tasks: DashboardTaskRow
   readonly events: EventRow
   readonly problems: ProblemRow
-  readonly usage: UsageRow
+  readonly usage: DashboardUsageRow
   /** The tables that cannot be read now, by name. */
   readonly faults: { readonly id: string; readonly why: string }
 }
 
 /** One line of /api/state. The first patch of each table on a connection holds all its rows. */
-export interface Patch {
-  readonly table: keyof Rows
-  readonly set: readonly Rows[keyof Rows][]
+export interface TablePatch {
+  readonly table: keyof DashboardRows
+  readonly set: readonly DashboardRows[keyof DashboardRows][]
   readonly removed: readonly string[]
 }
 
@@ -253,7 +253,7 @@ export interface LogBatch {
 export interface VersionRow {
   readonly version: number
   readonly state: string
-  readonly tone: Tone
+  readonly tone: StatusTone
   readonly replacedAtMs: number | undefined
   /** The differences from the version before. Absent for the oldest version. */
   readonly changes: readonly string[] | undefined
@@ -262,7 +262,7 @@ export interface VersionRow {
 
 export interface RunRow {
   readonly state: string
-  readonly tone: Tone
+  readonly tone: StatusTone
   readonly atMs: number
   readonly endedAtMs: number | undefined
   readonly why: string
@@ -272,21 +272,21 @@ export interface ReleaseRow {
   readonly number: number
   readonly atMs: number
   readonly state: string
-  readonly tone: Tone
+  readonly tone: StatusTone
   readonly note: string
   readonly changes: readonly string[]
 }
 
 /** One line of a plan. */
-export interface Line {
-  readonly tone: Tone
+export interface PlanLine {
+  readonly tone: StatusTone
   readonly text: string
 }
 
-export type Point = DashboardMetrics & { readonly atMs: number }
+export type UsageDataPoint = DashboardMetrics & { readonly atMs: number }
 
 /** The responses to `GET /api/NAME/REF`. */
-export interface Reads {
+export interface ReadResponses {
   readonly service: {
     readonly urls: readonly string[]
     readonly versions: readonly VersionRow[]
@@ -302,11 +302,11 @@ export interface Reads {
     readonly after: string | undefined
     readonly next: string | undefined
   }
-  readonly stackRollback: readonly Line[]
-  readonly drain: readonly Line[]
+  readonly stackRollback: readonly PlanLine[]
+  readonly drain: readonly PlanLine[]
   /** Empty if the cluster keeps no hour, or the session may not see it. */
-  readonly history: readonly Point[]
-  readonly taskUsage: readonly UsageRow[]
+  readonly history: readonly UsageDataPoint[]
+  readonly taskUsage: readonly DashboardUsageRow[]
   /** The largest first. Empty if the session may not list volumes. */
   readonly volumes: readonly VolumeRow[]
   /** The schedule's state, and the start of the last good run. Empty if there is neither. */
@@ -326,7 +326,7 @@ export interface VolumeRow {
 
 export type ServiceActionName = 'scale' | 'restart' | 'run' | 'promote' | 'abort' | 'resume' | 'stop' | 'start'
 
-export type Action =
+export type DashboardAction =
   | { readonly verb: 'scale'; readonly target: string; readonly replicas: number }
   | { readonly verb: 'rollback'; readonly target: string; readonly to?: number }
   | { readonly verb: 'rollbackStack'; readonly target: string; readonly to: number }

@@ -11,7 +11,7 @@ import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { scopeOf } from './actions.js'
 import { drainLines, releaseRow, routeUrls, runRow, specRows, versionRow, volumeRow } from './detail-rows.js'
-import type { JobState, Reads } from './protocol.js'
+import type { JobState, ReadResponses } from './protocol.js'
 import { jobDetails, jobRow, scheduleRow } from './queue-rows.js'
 import { usageRow } from './rows.js'
 
@@ -29,7 +29,7 @@ export const ofOlderCluster = ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_INVALID_OP
 
 const jobsPerPage = 20
 
-const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<Reads[Name]> } = {
+const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => Promise<ReadResponses[Name]> } = {
   async service(request) {
     const { cluster, ref, signal } = request
     const service = await cluster.services.get(ref, { signal })
@@ -133,7 +133,7 @@ const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<R
 }
 
 export function readerOf(name: string): ((request: Request) => Promise<object>) | undefined {
-  const read = Object.hasOwn(readers, name) ? readers[name as keyof Reads] : undefined
+  const read = Object.hasOwn(readers, name) ? readers[name as keyof ReadResponses] : undefined
   return read && ((request) => read({ ...request, ref: unescaped(request.ref) }))
 }
 

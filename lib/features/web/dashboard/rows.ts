@@ -20,9 +20,18 @@ import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Rollout, Service } from '../../../protocol/contract/service-state.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import type { EventRow, NodeRow, ProblemRow, ServiceActionName, ServiceRow, StatusRow, TaskRow, UsageRow } from './protocol.js'
+import type {
+  DashboardTaskRow,
+  DashboardUsageRow,
+  EventRow,
+  NodeRow,
+  ProblemRow,
+  ServiceActionName,
+  ServiceRow,
+  StatusRow,
+} from './protocol.js'
 
-type Condition = Pick<TaskRow, 'state' | 'tone' | 'why'>
+type Condition = Pick<DashboardTaskRow, 'state' | 'tone' | 'why'>
 
 export function statusRow({ cluster, name, leaderName, term, quorum }: Status): StatusRow {
   return { id: cluster, via: name, leader: leaderName, term, ...quorum }
@@ -138,7 +147,7 @@ function serviceCondition(service: Service, wallMs: number): Condition {
  * Returns the live tasks, and the last attempt of each slot that has failed.
  * @param tasks In the order of `tasks.list`: slot by slot, newest attempt first.
  */
-export function taskRows(tasks: readonly Task[], wallMs: number): TaskRow[] {
+export function taskRows(tasks: readonly Task[], wallMs: number): DashboardTaskRow[] {
   return tasks.flatMap((task, at) => {
     const { id, service, slot, node, specVersion: version } = task
     const serviceName = qualifiedName(task, task.serviceName)
@@ -249,7 +258,7 @@ const metricNames = [
 ] as const
 
 /** Rounds to three digits, so that a metric that barely moves is not sent again. */
-export function usageRow(usage: UsageRow): UsageRow {
+export function usageRow(usage: DashboardUsageRow): DashboardUsageRow {
   const metrics = metricNames.flatMap((name) => (usage[name] === undefined ? [] : [[name, Number(usage[name].toPrecision(3))]]))
   return { id: usage.id, ...Object.fromEntries(metrics) }
 }

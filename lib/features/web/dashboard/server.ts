@@ -13,9 +13,9 @@ import { readPage, readScript } from '../read-page.js'
 import { carryOut, readAction } from './actions.js'
 import { confinedTo } from './confine.js'
 import { logRows } from './log-rows.js'
-import { type Access, type Greeting, heartbeatMs } from './protocol.js'
+import { heartbeatMs, type SessionAccess, type SessionResponse } from './protocol.js'
 import { readerOf } from './reads.js'
-import { forbidden, type Session, Sessions, type SessionsDeps } from './sessions.js'
+import { type DashboardSession, DashboardSessions, forbidden, type SessionsDeps } from './sessions.js'
 import { type IsTrusted, isOwnOrigin, isPrivate } from './transport.js'
 
 interface DashboardDeps extends SessionsDeps, DashboardOptions {
@@ -26,7 +26,7 @@ interface DashboardDeps extends SessionsDeps, DashboardOptions {
 export interface DashboardServer extends HttpServer {
   /** The address of the page, at which an access key signs in. */
   readonly url: string
-  link(access: Access): string
+  link(access: SessionAccess): string
 }
 
 const rejectionCodes = ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_BUSY'] as const
@@ -36,7 +36,7 @@ const ofWrongKey = ['ERR_SKEIN_BAD_JOIN_STRING', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR
 export async function serveDashboard(deps: DashboardDeps): Promise<DashboardServer> {
   const { html, policy } = await readPage('dashboard')
   const { namespace, cluster } = deps
-  const sessions = new Sessions(namespace === undefined ? deps : { ...deps, cluster: confinedTo(namespace, cluster) })
+  const sessions = new DashboardSessions(namespace === undefined ? deps : { ...deps, cluster: confinedTo(namespace, cluster) })
   const isTrusted = addressMatcher(deps.trustedProxies ?? [])
   const api = new Api(deps, sessions, isTrusted)
   const headers = {
@@ -78,10 +78,10 @@ export async function serveDashboard(deps: DashboardDeps): Promise<DashboardServ
 
 class Api {
   readonly #deps: DashboardDeps
-  readonly #sessions: Sessions
+  readonly #sessions: DashboardSessions
   readonly #isTrusted: IsTrusted
 
-  constructor(deps: DashboardDeps, sessions: Sessions, isTrusted: IsTrusted) {
+  constructor(deps: DashboardDeps, sessions: DashboardSessions, isTrusted: IsTrusted) {
     this.#deps = deps
     this.#sessions = sessions
     this.#isTrusted = isTrusted
@@ -95,7 +95,7 @@ class Api {
     const session = this.#sessions.find(secret, acceptsKeys)
     if (route === 'GET /api/session') {
       const identity = session && (await this.#sessions.identityOf(session, acceptsKeys))
-      return sendJson(response, 200, { acceptsKeys, identity } satisfies Greeting)
+      return sendJson(response, 200, { acceptsKeys, identity } satisfies SessionResponse)
     }
     if (session === undefined) return sendJson(response, 401, { error: 'This session has ended.' })
     const { viewer } = session
@@ -137,7 +137,12 @@ class Api {
   }
 
   /** An error of `items` becomes the stream's last line. */
-  #stream(session: Session, response: ServerResponse, stop: AbortController, items: AsyncIterable<object>): Promise<void> {
+  #stream(
+    session: DashboardSession,
+    response: ServerResponse,
+    stop: AbortController,
+    items: AsyncIterable<object>,
+  ): Promise<void> {
     const { signal } = stop
     return this.#sessions.whileOpen(session, stop, async () => {
       response.writeHead(200, { 'content-type': 'application/x-ndjson', 'x-accel-buffering': 'no' }).flushHeaders()

@@ -4,16 +4,16 @@ import { SkeinError } from '../../../base/errors.js'
 import { labelOfKey } from '../../../model/tenants/access-key.js'
 import type { AccessKey } from '../../../protocol/contract/access.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import { Admission } from './admission.js'
-import { accessTokenIn, type Connect, KeySessions, type SignedInKey } from './key-sessions.js'
-import type { Access, Identity } from './protocol.js'
+import { accessTokenIn, type ConnectWithKey, KeySessions, type SignedInKey } from './key-sessions.js'
+import { LinkKeyAuth } from './link-key-auth.js'
+import type { SessionAccess, SessionIdentity } from './protocol.js'
 import { Viewer } from './viewer.js'
 
 export interface SessionsDeps {
   /** What links may see and do. */
   readonly cluster: Cluster
   readonly clock: Clock
-  readonly connect: Connect
+  readonly connect: ConnectWithKey
   /** No session may change anything, whatever its key. */
   readonly isReadOnly?: boolean | undefined
   /** Called when a link was opened, in time or too late. */
@@ -22,9 +22,9 @@ export interface SessionsDeps {
   readonly namespace?: string | undefined
 }
 
-export interface Session {
+export interface DashboardSession {
   readonly token: string
-  readonly access: Access
+  readonly access: SessionAccess
   readonly viewer: Viewer
   /** Absent for the session of a link. */
   readonly signedIn?: SignedInKey
@@ -33,9 +33,9 @@ export interface Session {
 /** One key must not take all of the server's connections. */
 const streamsPerKeyMax = 64
 
-export class Sessions {
+export class DashboardSessions {
   readonly #deps: SessionsDeps
-  readonly #links: Admission
+  readonly #links: LinkKeyAuth
   readonly #linkViewer: Viewer
   readonly #keys: KeySessions
   /** The open streams and terminals, with the tokens of their sessions. */
@@ -43,12 +43,12 @@ export class Sessions {
 
   constructor(deps: SessionsDeps) {
     this.#deps = deps
-    this.#links = new Admission(deps.clock)
+    this.#links = new LinkKeyAuth(deps.clock)
     this.#linkViewer = new Viewer(deps.cluster, deps.clock)
     this.#keys = new KeySessions(deps)
   }
 
-  newLinkKey(access: Access): string {
+  newLinkKey(access: SessionAccess): string {
     return this.#links.newKey(access)
   }
 
@@ -67,7 +67,7 @@ export class Sessions {
     return typeof outcome === 'object' ? outcome.token : undefined
   }
 
-  find(token: string, isPrivate: boolean): Session | undefined {
+  find(token: string, isPrivate: boolean): DashboardSession | undefined {
     const access = this.#links.accessOf(token)
     if (access !== undefined) return { token, access: this.#deps.isReadOnly ? 'read' : access, viewer: this.#linkViewer }
     const signedIn = isPrivate ? this.#keys.find(token) : undefined
@@ -77,7 +77,7 @@ export class Sessions {
   }
 
   /** The response only decides about buttons: the cluster authorizes each change. */
-  async identityOf({ access, signedIn }: Session, isPrivate: boolean): Promise<Identity> {
+  async identityOf({ access, signedIn }: DashboardSession, isPrivate: boolean): Promise<SessionIdentity> {
     const mayOperate = access === 'operate'
     const key = signedIn?.key ?? (mayOperate ? await this.#ownKey() : undefined)
     const isConfined = signedIn === undefined && this.#deps.namespace !== undefined
@@ -94,7 +94,7 @@ export class Sessions {
   }
 
   /** Runs a stream or a terminal. `stop` aborts when the session ends. @throws {SkeinError} ERR_SKEIN_BUSY */
-  async whileOpen({ token, signedIn }: Session, stop: AbortController, work: () => Promise<void>): Promise<void> {
+  async whileOpen({ token, signedIn }: DashboardSession, stop: AbortController, work: () => Promise<void>): Promise<void> {
     if (signedIn !== undefined && signedIn.streams >= streamsPerKeyMax) {
       const message = `this key has ${streamsPerKeyMax} streams and terminals open; close some pages`
       throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'streams' })
@@ -112,7 +112,7 @@ export class Sessions {
     }
   }
 
-  end({ token }: Session): void {
+  end({ token }: DashboardSession): void {
     this.#links.end(token)
     this.#keys.signOut(token)
     for (const [stop, owner] of this.#open) if (owner === token) stop.abort()

@@ -1,19 +1,19 @@
 /** Condenses thousands of rows into what a person can read. Pure; runs in the page. */
-import type { NodeRow, ProblemRow, ServiceRow, TaskRow, Tone } from './protocol.js'
+import type { DashboardTaskRow, NodeRow, ProblemRow, ServiceRow, StatusTone } from './protocol.js'
 
 /** One task, or several tasks of one service in the same state. */
-export interface Tile {
-  readonly task: TaskRow
+export interface TaskTile {
+  readonly task: DashboardTaskRow
   readonly count: number
 }
 
 /** A node with more tasks gets one tile for each service and state. */
 const singleTilesMax = 24
-const worstFirst: readonly Tone[] = ['bad', 'warn', 'busy', 'ok', 'off']
+const worstFirst: readonly StatusTone[] = ['bad', 'warn', 'busy', 'ok', 'off']
 
 export const compareNames = new Intl.Collator('en', { numeric: true }).compare
 
-export function compareTones(a: Tone, b: Tone): number {
+export function compareTones(a: StatusTone, b: StatusTone): number {
   return worstFirst.indexOf(a) - worstFirst.indexOf(b)
 }
 
@@ -27,12 +27,12 @@ export function groupBy<T, Key>(items: readonly T[], keyOf: (item: T) => Key): M
   return groups
 }
 
-export function nodeTone({ state, hasDriverTrouble }: NodeRow): Tone {
+export function nodeTone({ state, hasDriverTrouble }: NodeRow): StatusTone {
   if (state === 'ready' && !hasDriverTrouble) return 'ok'
   return state === 'down' ? 'bad' : 'warn'
 }
 
-export function tilesOf(tasks: readonly TaskRow[]): Tile[] {
+export function tilesOf(tasks: readonly DashboardTaskRow[]): TaskTile[] {
   const groups = groupBy(tasks, (task) => (tasks.length > singleTilesMax ? `${task.service} ${task.state}` : task.id))
   return [...groups.values()]
     .map((group) => ({ task: group[0], count: group.length }))

@@ -1,18 +1,18 @@
 import { EventEmitter, once } from 'node:events'
 import { isDeepStrictEqual } from 'node:util'
-import type { Patch, Rows } from './protocol.js'
+import type { DashboardRows, TablePatch } from './protocol.js'
 
-type Table = ReadonlyMap<string, Rows[keyof Rows]>
+type Table = ReadonlyMap<string, DashboardRows[keyof DashboardRows]>
 
 /** The rows that all open pages share. A slow page skips intermediate states, so nothing queues up for it. */
-export class Tables {
-  readonly #tables = new Map<keyof Rows, Table>()
+export class DashboardTables {
+  readonly #tables = new Map<keyof DashboardRows, Table>()
   readonly #changes = new EventEmitter().setMaxListeners(0)
 
   /** An unchanged row keeps its identity, so that each reader compares only references. */
-  replace<Name extends keyof Rows>(name: Name, rows: readonly Rows[Name][]): void {
+  replace<Name extends keyof DashboardRows>(name: Name, rows: readonly DashboardRows[Name][]): void {
     const before = this.#tables.get(name)
-    const table = new Map<string, Rows[keyof Rows]>()
+    const table = new Map<string, DashboardRows[keyof DashboardRows]>()
     for (const row of rows) {
       const old = before?.get(row.id)
       table.set(row.id, old !== undefined && isDeepStrictEqual(old, row) ? old : row)
@@ -22,8 +22,8 @@ export class Tables {
   }
 
   /** Yields every table, then the differences since the previous read. @throws an AbortError when `signal` aborts */
-  async *patches(signal: AbortSignal): AsyncGenerator<Patch> {
-    const sent = new Map<keyof Rows, Table>()
+  async *patches(signal: AbortSignal): AsyncGenerator<TablePatch> {
+    const sent = new Map<keyof DashboardRows, Table>()
     for (;;) {
       const changed = [...this.#tables].filter(([name, rows]) => sent.get(name) !== rows)
       if (changed.length === 0) await once(this.#changes, 'change', { signal })

@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { addressMatcher } from '../../../model/traffic/address-ranges.js'
 
-export interface Arrival {
+export interface IncomingRequest {
   readonly headers: IncomingHttpHeaders
   readonly socket: { readonly remoteAddress?: string | undefined; readonly encrypted?: boolean }
 }
@@ -14,7 +14,7 @@ const loopbackHost = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/i
 const proxyHeaders = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip']
 
 /** True if nobody on a network can have read the request: it came over TLS, or has never left this host. */
-export function isPrivate({ headers, socket }: Arrival, isTrusted: IsTrusted): boolean {
+export function isPrivate({ headers, socket }: IncomingRequest, isTrusted: IsTrusted): boolean {
   const from = socket.remoteAddress ?? ''
   const schemes = headers['x-forwarded-proto']?.toString().split(',')
   // A proxy may append to a header that the client has made up, so every hop must be encrypted.
@@ -25,7 +25,7 @@ export function isPrivate({ headers, socket }: Arrival, isTrusted: IsTrusted): b
 }
 
 /** True if a page of this server opened the WebSocket. Browsers let any other site try (RFC 6455 §10.2). */
-export function isOwnOrigin({ headers, socket }: Arrival, isTrusted: IsTrusted): boolean {
+export function isOwnOrigin({ headers, socket }: IncomingRequest, isTrusted: IsTrusted): boolean {
   const { origin = '' } = headers
   if (!URL.canParse(origin)) return false
   const { protocol } = new URL(origin)

@@ -1,14 +1,14 @@
 import type { Clock } from '../../../base/clock.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import { Feed, type FeedScope } from './feed.js'
-import type { Patch } from './protocol.js'
+import { DashboardFeed, type FeedScope } from './feed.js'
+import type { TablePatch } from './protocol.js'
 
 /** The cluster as one caller sees it. All links share a viewer, and each access key has its own. */
 export class Viewer {
   readonly cluster: Cluster
   readonly #clock: Clock
   readonly #scope: FeedScope
-  #feed: Feed | undefined
+  #feed: DashboardFeed | undefined
   #pages = 0
 
   constructor(cluster: Cluster, clock: Clock, scope: FeedScope = 'all') {
@@ -18,8 +18,8 @@ export class Viewer {
   }
 
   /** The viewer's pages share one feed, which runs only while a page is open. */
-  async *patches(signal: AbortSignal): AsyncGenerator<Patch> {
-    const feed = this.#feed ?? new Feed(this.cluster, this.#clock)
+  async *patches(signal: AbortSignal): AsyncGenerator<TablePatch> {
+    const feed = this.#feed ?? new DashboardFeed(this.cluster, this.#clock)
     this.#feed = feed
     if (this.#pages++ === 0) feed.start(this.#scope)
     try {

@@ -1,14 +1,14 @@
 /** Writes metrics in Prometheus's text format, version 0.0.4. */
 
 type Table = Readonly<Record<string, number>>
-export type Labels = Readonly<Record<string, string>>
+export type MetricLabels = Readonly<Record<string, string>>
 
-export interface Sample {
-  readonly labels: Labels
+export interface PrometheusSample {
+  readonly labels: MetricLabels
   readonly value: number
 }
 
-export type MetricValues = Readonly<Record<string, number | Table | readonly Sample[]>>
+export type MetricValues = Readonly<Record<string, number | Table | readonly PrometheusSample[]>>
 
 /** The label for the keys of a table, by the start of the metric's name. */
 const labels = [
@@ -60,11 +60,11 @@ function linesOf(name: string, value: MetricValues[string]): string[] {
   return samples.length === 0 ? [] : [...heading(name, type), ...samples]
 }
 
-function isSamples(value: Table | readonly Sample[]): value is readonly Sample[] {
+function isSamples(value: Table | readonly PrometheusSample[]): value is readonly PrometheusSample[] {
   return Array.isArray(value)
 }
 
-function labelled(name: string, { labels, value }: Sample): string {
+function labelled(name: string, { labels, value }: PrometheusSample): string {
   return sample(
     `${name}{${Object.entries(labels)
       .map(([label, text]) => `${label}="${escaped(text)}"`)

@@ -2,7 +2,7 @@
 import { type HttpServer, sendJson, serveHttp } from '../http-server.js'
 import { type MetricValues, prometheusText } from './prometheus.js'
 
-export interface Monitored {
+export interface MonitoredPeer {
   metrics(): Promise<MetricValues>
   /** Empty while the peer is live. */
   notLiveReasons(): readonly string[]
@@ -13,7 +13,7 @@ export interface Monitored {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION */
-export function serveMonitoring(listen: string, peer: Monitored): Promise<HttpServer> {
+export function serveMonitoring(listen: string, peer: MonitoredPeer): Promise<HttpServer> {
   const probes = new Map<string, () => readonly string[] | Promise<readonly string[]>>([
     ['/livez', () => peer.notLiveReasons()],
     ['/readyz', () => peer.notReadyReasons()],

@@ -15,8 +15,8 @@ import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause, settlesWithin } from '../../../base/pause.js'
 import { systemClock } from '../../../base/system.js'
-import { real } from '../../../base/timers.js'
-import type { Listener, TopicChannel } from './channel.js'
+import { realTimers } from '../../../base/timers.js'
+import type { ChannelListener, TopicChannel } from './channel.js'
 import { encodeMessage } from './codec.js'
 
 type Acknowledge = (error: unknown, responses: readonly unknown[]) => void
@@ -34,7 +34,7 @@ const closingMs = 1_000
 const heartbeats = [MessageType.INITIAL_HEARTBEAT, MessageType.HEARTBEAT, MessageType.ADAPTER_CLOSE]
 const ignore = (): void => undefined
 
-export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listener {
+export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements ChannelListener {
   /** Begins with the channel's id, which tells other servers where to respond. */
   protected override readonly uid: string
   readonly #channel: TopicChannel
@@ -156,7 +156,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
     const failure = this.#confirm(responded.promise).catch((error: unknown) => error)
     const finish: Acknowledge = (error, responses) => {
       responded.resolve()
-      void failure.then((cause) => real.nextTick(ack, cause ?? error, responses))
+      void failure.then((cause) => realTimers.nextTick(ack, cause ?? error, responses))
     }
     await this.#emitAfterGreeting([...event, finish])
   }

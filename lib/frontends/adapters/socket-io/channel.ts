@@ -2,17 +2,17 @@
 
 import { nanoid } from 'nanoid'
 import { systemClock } from '../../../base/system.js'
-import { visible } from '../../../base/text/visible.js'
-import { real } from '../../../base/timers.js'
+import { escapeControls } from '../../../base/text/escape-controls.js'
+import { realTimers } from '../../../base/timers.js'
 import { notifySafely } from '../../../base/user-code.js'
 import type { Topics } from '../../../protocol/contract/apps/topics.js'
-import { warn } from '../options.js'
+import { emitAdapterWarning } from '../options.js'
 import { decodeMessage } from './codec.js'
-import { Outbox } from './outbox.js'
-import { isPart, Joiner, type Part } from './parts.js'
+import { AdapterOutbox } from './outbox.js'
+import { isPart, type MessagePart, PartAssembler } from './parts.js'
 
 /** The adapter of one namespace. */
-export interface Listener {
+export interface ChannelListener {
   receive(message: object): void
   receiveResponse(message: object): void
   /** Messages may have been lost. */
@@ -25,7 +25,7 @@ export interface ChannelSettings {
   readonly prefix: string
   readonly deadlineMs: number
   readonly onError: (error: Error) => void
-  /** See `Part.app`. */
+  /** See `MessagePart.app`. */
   readonly app?: string | undefined
 }
 
@@ -33,8 +33,8 @@ export class TopicChannel {
   readonly id = nanoid()
   readonly #topics: Topics
   readonly #settings: ChannelSettings
-  readonly #outbox: Outbox
-  readonly #listeners = new Map<string, Listener>()
+  readonly #outbox: AdapterOutbox
+  readonly #listeners = new Map<string, ChannelListener>()
   #hasWarned = false
   #listening: AbortController | undefined
 
@@ -42,11 +42,11 @@ export class TopicChannel {
     this.#topics = topics
     this.#settings = settings
     const { app, deadlineMs } = settings
-    const broadcast: Topics['broadcast'] = (topic, part, o) => topics.broadcast(topic, { ...(part as Part), app }, o)
-    this.#outbox = new Outbox(app === undefined ? topics : { broadcast }, this.id, deadlineMs)
+    const broadcast: Topics['broadcast'] = (topic, part, o) => topics.broadcast(topic, { ...(part as MessagePart), app }, o)
+    this.#outbox = new AdapterOutbox(app === undefined ? topics : { broadcast }, this.id, deadlineMs)
   }
 
-  join(namespace: string, listener: Listener): void {
+  join(namespace: string, listener: ChannelListener): void {
     this.#listeners.set(namespace, listener)
     if (this.#listening !== undefined) return
     this.#listening = new AbortController()
@@ -55,7 +55,7 @@ export class TopicChannel {
     this.#listen(this.#topicOf(this.id), 'receiveResponse', signal).catch(report)
   }
 
-  leave(namespace: string, listener: Listener): void {
+  leave(namespace: string, listener: ChannelListener): void {
     if (this.#listeners.get(namespace) === listener) this.#listeners.delete(namespace)
     if (this.#listeners.size > 0) return
     this.#listening?.abort()
@@ -73,15 +73,18 @@ export class TopicChannel {
   }
 
   report(error: unknown): void {
-    real.nextTick(() => notifySafely('createAdapter: onError', this.#settings.onError, error as Error))
+    realTimers.nextTick(() => notifySafely('createAdapter: onError', this.#settings.onError, error as Error))
   }
 
-  #checkApp({ app: other }: Part): void {
+  #checkApp({ app: other }: MessagePart): void {
     const { app } = this.#settings
     if (this.#hasWarned || app === undefined || typeof other !== 'string' || other === app) return
     this.#hasWarned = true
-    const summary = `the packages ${app} and ${visible(other)} both use the default prefix, so each one's clients get the other's broadcasts`
-    warn('createAdapter', `${summary}; give each app its own prefix, or pass prefix: 'socket.io/' if they are one app`)
+    const summary = `the packages ${app} and ${escapeControls(other)} both use the default prefix, so each one's clients get the other's broadcasts`
+    emitAdapterWarning(
+      'createAdapter',
+      `${summary}; give each app its own prefix, or pass prefix: 'socket.io/' if they are one app`,
+    )
   }
 
   #topicOf(to: string): string {
@@ -89,11 +92,11 @@ export class TopicChannel {
   }
 
   async #listen(topic: string, method: 'receive' | 'receiveResponse', signal: AbortSignal): Promise<void> {
-    const joiner = new Joiner()
+    const joiner = new PartAssembler()
     const onGap = (): void => {
       if (method === 'receive') for (const listener of this.#listeners.values()) listener.noticeGap()
     }
-    const trimming = real.setInterval(() => joiner.trim(systemClock.now()), 10_000).unref()
+    const trimming = realTimers.setInterval(() => joiner.trim(systemClock.now()), 10_000).unref()
     try {
       for await (const part of this.#topics.subscribe(topic, { signal, onGap })) {
         if (isPart(part)) this.#checkApp(part)
@@ -107,7 +110,7 @@ export class TopicChannel {
       }
       if (method === 'receive' && !signal.aborted) for (const listener of this.#listeners.values()) listener.noticeStop()
     } finally {
-      real.clearInterval(trimming)
+      realTimers.clearInterval(trimming)
     }
   }
 }

@@ -8,7 +8,7 @@ import { timerMaxMs } from '../../../base/clock.js'
 import { stderrLogger } from '../../../base/loggers.js'
 import type { Topics } from '../../../protocol/contract/apps/topics.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
-import { checkArguments, checkIntegerOption, warn } from '../options.js'
+import { checkArguments, checkIntegerOption, emitAdapterWarning } from '../options.js'
 import { SkeinAdapter } from './adapter.js'
 import { appName } from './app-name.js'
 import { TopicChannel } from './channel.js'
@@ -50,7 +50,10 @@ export function createAdapter(
   return function adapterOf(namespace) {
     const { _opts: server } = namespace.server as { readonly _opts?: { readonly connectionStateRecovery?: unknown } }
     if (server?.connectionStateRecovery && !channels.has(namespace.server))
-      warn('createAdapter', 'connectionStateRecovery is not supported, so a client that reconnects starts afresh; leave it off')
+      emitAdapterWarning(
+        'createAdapter',
+        'connectionStateRecovery is not supported, so a client that reconnects starts afresh; leave it off',
+      )
     const channel = channels.get(namespace.server) ?? new TopicChannel(cluster, { prefix, deadlineMs, onError, app })
     channels.set(namespace.server, channel)
     const adapter = new SkeinAdapter(namespace, channel, { heartbeatInterval: silenceMs / 3, heartbeatTimeout: silenceMs })

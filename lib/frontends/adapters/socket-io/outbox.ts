@@ -5,11 +5,11 @@ import { SkeinError } from '../../../base/errors.js'
 import { systemClock } from '../../../base/system.js'
 import { backlogBytesOf } from '../../../model/apps/topic-backlog.js'
 import type { Topics } from '../../../protocol/contract/apps/topics.js'
-import { type Part, split } from './parts.js'
+import { type MessagePart, splitMessage } from './parts.js'
 
 interface Unsent {
   readonly topic: string
-  readonly part: Part
+  readonly part: MessagePart
   readonly addedMs: number
   /** Shared by the parts of a message. */
   readonly sent: Deferred<void>
@@ -20,7 +20,7 @@ export const unsentBytesMax = 64 * 1024 * 1024
 /** In flight at once. A subscriber fetches twice as much in one round trip, so it keeps up. */
 const windowBytes = 512 * 1024
 
-export class Outbox {
+export class AdapterOutbox {
   readonly #topics: Pick<Topics, 'broadcast'>
   readonly #from: string
   readonly #deadlineMs: number
@@ -46,7 +46,7 @@ export class Outbox {
       throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'unsent messages' })
     }
     const [addedMs, sent] = [this.#nowMs(), deferred()]
-    for (const part of split(this.#from, ++this.#serial, bytes)) {
+    for (const part of splitMessage(this.#from, ++this.#serial, bytes)) {
       this.#unsent.push({ topic, part, addedMs, sent })
       this.#unsentBytes += backlogBytesOf(part)
     }

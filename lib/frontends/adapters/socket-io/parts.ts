@@ -2,7 +2,7 @@
 
 import { smallMessageBytesMax } from '../../../model/apps/topic.js'
 
-export interface Part {
+export interface MessagePart {
   /** The sending server. */
   readonly from: string
   /** The number of the message among those of its sender. */
@@ -28,20 +28,20 @@ export const partialBytesMax = 32 * 1024 * 1024
 /** An incomplete message is dropped after this time, because its sender has probably died. */
 export const partialAgeMsMax = 60_000
 
-export function split(from: string, serial: number, bytes: Uint8Array): Part[] {
+export function splitMessage(from: string, serial: number, bytes: Uint8Array): MessagePart[] {
   const count = Math.max(1, Math.ceil(bytes.length / partBytes))
   return Array.from({ length: count }, (_, index) => {
     return { from, serial, index, count, data: bytes.subarray(index * partBytes, (index + 1) * partBytes) }
   })
 }
 
-export function isPart(value: unknown): value is Part {
-  const { from, serial, index, count, data } = (value ?? {}) as Partial<Part>
+export function isPart(value: unknown): value is MessagePart {
+  const { from, serial, index, count, data } = (value ?? {}) as Partial<MessagePart>
   return typeof from === 'string' && [serial, index, count].every(Number.isInteger) && ArrayBuffer.isView(data)
 }
 
 /** A topic keeps each sender's order, so a sender has at most one incomplete message. A missing part loses only its message. */
-export class Joiner {
+export class PartAssembler {
   /** By sender, oldest first. */
   readonly #incomplete = new Map<string, Incomplete>()
   #pieces = 0
@@ -52,7 +52,7 @@ export class Joiner {
   }
 
   /** Returns the message that this part completes. */
-  take({ from, serial, index, count, data }: Part, nowMs: number): Buffer | undefined {
+  take({ from, serial, index, count, data }: MessagePart, nowMs: number): Buffer | undefined {
     if (index === 0) {
       this.#drop(from)
       this.#incomplete.set(from, { serial, count, beganMs: nowMs, pieces: [] })

@@ -7,7 +7,7 @@ import { addSharedOptions, allNamespacesOption, type WithSession } from '../comm
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Column } from '../print/print.js'
 import { privateAddressHint } from '../private-addresses.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 import { removeEach } from './remove-each.js'
 
 const rights: Readonly<Record<KeyRole, string>> = {
@@ -43,7 +43,7 @@ function lifetime(text: string): number {
 }
 
 async function create(
-  session: Session,
+  session: CliSession,
   name: string,
   flags: { readonly role: KeyRole; readonly expires?: number },
 ): Promise<ExitCode> {
@@ -61,7 +61,7 @@ async function create(
   return exitCodes.done
 }
 
-async function list(session: Session): Promise<ExitCode> {
+async function list(session: CliSession): Promise<ExitCode> {
   const { access } = await session.cluster()
   // An older manager cannot name the caller's key.
   const [keys, own] = await Promise.all([access.list(session.call), access.self(session.call).catch(() => undefined)])
@@ -84,7 +84,7 @@ async function list(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function revoke(session: Session, refs: readonly string[]): Promise<ExitCode> {
+async function revoke(session: CliSession, refs: readonly string[]): Promise<ExitCode> {
   const { access } = await session.cluster()
   const onWarning = session.output.warn
   return await removeEach(session, refs, (ref) => access.revoke(ref, { ...session.call, onWarning }))

@@ -4,7 +4,7 @@ import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { memoryBytes } from '../flags.js'
 import { memoryText } from '../print/print.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 
 export function addCacheCommands(program: Command, withSession: WithSession): void {
   const cache = program.command('cache').description("inspect and resize the apps' shared cache")
@@ -15,14 +15,14 @@ export function addCacheCommands(program: Command, withSession: WithSession): vo
     .action(withSession(resize))
 }
 
-async function show(session: Session): Promise<ExitCode> {
+async function show(session: CliSession): Promise<ExitCode> {
   const status = await (await session.cluster()).caches.status(session.call)
   const { cacheBytes, items } = status
   session.output.value(status, [`limit ${memoryText(cacheBytes)}`, ...items.map(usageText)], String(cacheBytes))
   return exitCodes.done
 }
 
-async function resize(session: Session, cacheBytes: number): Promise<ExitCode> {
+async function resize(session: CliSession, cacheBytes: number): Promise<ExitCode> {
   await (await session.cluster()).caches.configure({ cacheBytes }, session.call)
   session.output.value({ cacheBytes }, `the cache may use ${memoryText(cacheBytes)}`, [])
   return exitCodes.done

@@ -4,7 +4,7 @@ import type { Certificate } from '../../../protocol/contract/routes.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Column } from '../print/print.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 
 export function addCertificateCommands(program: Command, withSession: WithSession): void {
   const certificate = program.command('certificate').description('manage TLS certificates for HTTP routes')
@@ -29,12 +29,12 @@ const columns: readonly Column<Certificate>[] = [
   { head: 'PROBLEM', text: ({ problem = '' }) => problem },
 ]
 
-async function list(session: Session): Promise<ExitCode> {
+async function list(session: CliSession): Promise<ExitCode> {
   session.output.list(await (await session.cluster()).certificates.list(session.call), columns, ({ host }) => host)
   return exitCodes.done
 }
 
-async function renew(session: Session, host: string, { detach = false }: { readonly detach?: boolean }): Promise<ExitCode> {
+async function renew(session: CliSession, host: string, { detach = false }: { readonly detach?: boolean }): Promise<ExitCode> {
   const renewed = await (await session.cluster()).certificates.renew(host, { ...session.call, wait: !detach })
   const status = detach ? 'is being ordered; see skein certificate ls' : `is renewed, and valid until ${day(renewed.notAfter)}`
   session.output.value(renewed, `the certificate for ${renewed.host} ${status}`, renewed.host)

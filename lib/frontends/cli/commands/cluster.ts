@@ -9,7 +9,7 @@ import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { backupLines } from '../print/backup-lines.js'
 import { problemLines } from '../print/problem-lines.js'
 import { serviceNotes } from '../print/service-notes.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 
 export function addClusterCommands(program: Command, withSession: WithSession): void {
   addSharedOptions(
@@ -21,7 +21,7 @@ export function addClusterCommands(program: Command, withSession: WithSession): 
   ).action(withSession(invite))
 }
 
-async function status(session: Session): Promise<ExitCode> {
+async function status(session: CliSession): Promise<ExitCode> {
   const response = await (await session.cluster()).clusterStatus(session.call)
   if (response.stale) session.output.printStale()
   const isForPeople = session.output.options.format === 'table' && !session.output.options.quiet
@@ -48,7 +48,7 @@ async function status(session: Session): Promise<ExitCode> {
 const problemsWithinMs = { linked: 6_000, alone: 1_000 } as const
 
 /** Resolves with the reason if there is no list. */
-async function problemsOf(session: Session, { quorum }: Status): Promise<ProblemList | string> {
+async function problemsOf(session: CliSession, { quorum }: Status): Promise<ProblemList | string> {
   const withinMs = quorum.reachable === 0 ? problemsWithinMs.alone : problemsWithinMs.linked
   const deadlineMs = Math.ceil(Math.min(withinMs, (session.remainingMs ?? Number.POSITIVE_INFINITY) / 2))
   try {
@@ -61,12 +61,12 @@ async function problemsOf(session: Session, { quorum }: Status): Promise<Problem
 /** The status is asked for when things go wrong, so a slow or refused list must not cost its response. */
 const servicesWithinMs = 1_000
 
-async function backupsOf(session: Session) {
+async function backupsOf(session: CliSession) {
   const { backups } = await session.cluster()
   return await backups.status({ signal: session.signal, deadlineMs: servicesWithinMs }).catch(() => undefined)
 }
 
-async function serviceLines(session: Session): Promise<readonly string[]> {
+async function serviceLines(session: CliSession): Promise<readonly string[]> {
   const { services } = await session.cluster()
   const list = await services.list({}, { signal: session.signal, deadlineMs: servicesWithinMs }).catch(() => undefined)
   // Tasks that are not ready stand in the list of problems.
@@ -91,7 +91,7 @@ function statusText(status: Status): readonly string[] {
   return rows.map(([name, value]) => `${name.padEnd(8)} ${value}`)
 }
 
-async function invite(session: Session, role: NodeRole): Promise<ExitCode> {
+async function invite(session: CliSession, role: NodeRole): Promise<ExitCode> {
   const join = await (await session.cluster()).invite(role, session.call)
   session.output.value({ role, join }, join, join)
   if (!session.output.options.quiet && session.output.options.format === 'table') {

@@ -5,11 +5,11 @@ import { decodeText } from '../../../base/text/decode-text.js'
 import { isAccessString, parseAccessString } from '../../../protocol/security/access-key.js'
 import { parseJoinString } from '../../../protocol/security/join-token.js'
 import { formatOption, type WithSession } from '../command.js'
-import { type Context, changeContexts, checkContextName, findContext, readContexts } from '../contexts.js'
+import { changeContexts, checkContextName, findContext, readContexts, type SavedContext } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { gathered, namespaceName } from '../flags.js'
+import { collectValues, namespaceName } from '../flags.js'
 import type { Column } from '../print/print.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 
 /** A context without its key. */
 interface ContextSummary {
@@ -18,7 +18,7 @@ interface ContextSummary {
   readonly kind: string
   readonly addresses: readonly string[]
   readonly namespace: string | undefined
-  readonly ssh?: Context['ssh']
+  readonly ssh?: SavedContext['ssh']
 }
 
 interface AddFlags {
@@ -34,7 +34,7 @@ export function addContextCommands(program: Command, withSession: WithSession): 
   command('add <name> [key]', 'save an access key or join string as a context; reads it from stdin if omitted')
     .option('--connect <url>', 'access key or join string, instead of the argument')
     .option('--namespace <name>', 'default namespace for this context', namespaceName)
-    .option('--ssh <user@host>', 'connect through SSH to this server; may be repeated', gathered)
+    .option('--ssh <user@host>', 'connect through SSH to this server; may be repeated', collectValues)
     .option('--ssh-config <file>', 'SSH config file to use instead of ~/.ssh/config')
     .option('--force', 'overwrite an existing context with the same name')
     .action(withSession(add))
@@ -45,13 +45,13 @@ export function addContextCommands(program: Command, withSession: WithSession): 
   command('rm <name...>', 'remove contexts; their access keys remain valid').action(withSession(remove))
 }
 
-async function add(session: Session, name: string, input: string | undefined, flags: AddFlags): Promise<ExitCode> {
+async function add(session: CliSession, name: string, input: string | undefined, flags: AddFlags): Promise<ExitCode> {
   const { deps, options, output } = session
   deps.setTitle('skein context add')
   checkContextName(name)
   const ssh = await sshOf(deps.cwd, flags)
   const connect = (input === '-' ? undefined : input) ?? options.connect ?? (await keyOfStdin(session))
-  const added: Context = { name, connect: connect.trim(), namespace: options.namespace, ssh }
+  const added: SavedContext = { name, connect: connect.trim(), namespace: options.namespace, ssh }
   const info = connectionInfo(added.connect)
   const file = await changeContexts(deps, (all) => {
     const others = all.contexts.filter((each) => each.name !== name)
@@ -72,7 +72,7 @@ async function add(session: Session, name: string, input: string | undefined, fl
   return exitCodes.done
 }
 
-async function sshOf(cwd: string, { ssh: targets, sshConfig }: AddFlags): Promise<Context['ssh']> {
+async function sshOf(cwd: string, { ssh: targets, sshConfig }: AddFlags): Promise<SavedContext['ssh']> {
   if (targets === undefined && sshConfig === undefined) return undefined
   if (targets === undefined)
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', '--ssh-config needs --ssh user@host', { option: 'ssh-config' })
@@ -81,13 +81,13 @@ async function sshOf(cwd: string, { ssh: targets, sshConfig }: AddFlags): Promis
   return { targets: [...new Set(targets)], ...(sshConfig !== undefined && { config: resolve(cwd, sshConfig) }) }
 }
 
-async function keyOfStdin({ deps, output }: Session): Promise<string> {
+async function keyOfStdin({ deps, output }: CliSession): Promise<string> {
   if (deps.isTyped) output.print('paste the access key or join string, and press Enter')
   return decodeText(await deps.readStdin({ line: true })).text
 }
 
 async function use(
-  { deps, output }: Session,
+  { deps, output }: CliSession,
   current: string | undefined,
   flags: { readonly none?: boolean },
 ): Promise<ExitCode> {
@@ -104,7 +104,7 @@ async function use(
   return exitCodes.done
 }
 
-async function list({ deps, output }: Session): Promise<ExitCode> {
+async function list({ deps, output }: CliSession): Promise<ExitCode> {
   const { contexts, current } = readContexts(deps)
   const items = contexts
     .map(({ name, connect, namespace, ssh }) => ({
@@ -125,7 +125,7 @@ async function list({ deps, output }: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function remove({ deps, output }: Session, removed: readonly string[]): Promise<ExitCode> {
+async function remove({ deps, output }: CliSession, removed: readonly string[]): Promise<ExitCode> {
   await changeContexts(deps, (all) => {
     for (const name of removed) findContext(all, name)
     const current = removed.includes(all.current ?? '') ? undefined : all.current

@@ -9,8 +9,8 @@ import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { gathered, hostPort } from '../flags.js'
-import type { Session } from '../session.js'
+import { collectValues, hostPort } from '../flags.js'
+import type { CliSession } from '../session.js'
 
 export function addDashboardCommand(program: Command, withSession: WithSession): void {
   addSharedOptions(program.command('dashboard').description('serve the web dashboard until interrupted'))
@@ -24,7 +24,7 @@ export function addDashboardCommand(program: Command, withSession: WithSession):
     .option(
       '--trusted-proxy <range>',
       'trust this proxy address or range to report that a request used TLS; may be repeated',
-      gathered,
+      collectValues,
     )
     .action(withSession(serve))
 }
@@ -37,7 +37,7 @@ interface Flags {
   readonly trustedProxy?: readonly string[]
 }
 
-async function serve(session: Session, flags: Flags): Promise<ExitCode> {
+async function serve(session: CliSession, flags: Flags): Promise<ExitCode> {
   const { deps, output, signal } = session
   const { serveDashboard } = await import('../../../features/web/dashboard/server.js')
   const trustedProxies = flags.trustedProxy?.flatMap((list) => list.split(','))

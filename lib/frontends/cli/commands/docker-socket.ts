@@ -11,7 +11,7 @@ import type { Node } from '../../../protocol/contract/nodes.js'
 import type { DockerApiOptions } from '../../docker-api/index.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 
 export function addDockerSocketCommand(program: Command, withSession: WithSession): void {
   addSharedOptions(
@@ -32,7 +32,7 @@ interface Flags {
   readonly node?: string
 }
 
-async function serve(session: Session, path: string, flags: Flags): Promise<ExitCode> {
+async function serve(session: CliSession, path: string, flags: Flags): Promise<ExitCode> {
   const { deps, output, signal } = session
   const listenOptions = await listenOptionsOf(deps.cwd, path, flags)
   const cluster = await session.cluster({ discover: true })
@@ -89,7 +89,7 @@ async function listenOptionsOf(
 }
 
 /** The node of the directory that was asked. With a key or a join string, a node that has this host's name and address. */
-async function localNode({ dir }: Session, nodes: readonly Node[]): Promise<string | undefined> {
+async function localNode({ dir }: CliSession, nodes: readonly Node[]): Promise<string | undefined> {
   if (dir !== undefined) return await (await import('../../../peer/offline/node-of-dir.js')).nodeOfDir(dir)
   const own = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address))
   const node = nodes.find(({ state, address, description }) => {

@@ -6,8 +6,8 @@ import { invalidOption } from '../../../model/options.js'
 import type { Diagnosis, Finding } from '../../../protocol/contract/insight/doctor.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { printable, type Tone } from '../print/print.js'
-import type { Session } from '../session.js'
+import { printable, type TextTone } from '../print/print.js'
+import type { CliSession } from '../session.js'
 
 interface DoctorFlags {
   readonly host?: true
@@ -42,14 +42,14 @@ export function addDoctorCommand(program: Command, withSession: WithSession): vo
     )
 }
 
-async function examine(session: Session, ref: string | undefined, { health }: DoctorFlags): Promise<ExitCode> {
+async function examine(session: CliSession, ref: string | undefined, { health }: DoctorFlags): Promise<ExitCode> {
   const { output } = session
   const { safe, findings } = await (await session.cluster()).doctor({ ...session.call, node: ref, ...(health && { health }) })
   output.value({ safe, findings }, linesOf(findings), safe ? 'safe' : 'unsafe')
   return safe ? exitCodes.done : exitCodes.failed
 }
 
-async function writeReport(session: Session, node: string | undefined, path: string): Promise<ExitCode> {
+async function writeReport(session: CliSession, node: string | undefined, path: string): Promise<ExitCode> {
   if (path === '' || path === '-') throw unexpectedOption('report', JSON.stringify(path), 'the name of a file')
   const file = resolve(session.deps.cwd, path)
   const report = await (await session.cluster()).bugReport({ ...session.call, node })
@@ -76,7 +76,7 @@ async function writePrivate(file: string, text: string): Promise<void> {
   }
 }
 
-async function examineHosts(session: Session, ref: string | undefined): Promise<ExitCode> {
+async function examineHosts(session: CliSession, ref: string | undefined): Promise<ExitCode> {
   const { call, output, options } = session
   const cluster = await session.cluster().catch((error: unknown) => {
     const isAlone =
@@ -93,7 +93,7 @@ async function examineHosts(session: Session, ref: string | undefined): Promise<
 }
 
 /** Runs a peer without a directory for the time of the check. */
-async function checkThisHost({ deps, output, call, signal }: Session): Promise<Diagnosis> {
+async function checkThisHost({ deps, output, call, signal }: CliSession): Promise<Diagnosis> {
   output.print('no peer runs here, so this machine is checked with the rights of this command')
   const { dockerDriver } = await import('../../../runtime/drivers/index.js')
   const peer = await deps.createPeer({ name: 'localhost', listen: '127.0.0.1:0', drivers: [dockerDriver()], signal })
@@ -116,7 +116,7 @@ const visitors = {
 } as const
 
 const signs = { fine: '✔', watch: '○', stop: '✖' } as const
-const tones = { fine: 'good', watch: 'waiting', stop: 'bad' } as const satisfies Record<Finding['state'], Tone>
+const tones = { fine: 'good', watch: 'waiting', stop: 'bad' } as const satisfies Record<Finding['state'], TextTone>
 /** As long as the longest name of a check. */
 const nameWidth = 'certificates'.length
 

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { dataDir, type Session } from '../session.js'
+import { type CliSession, dataDir } from '../session.js'
 
 export function addDownCommand(program: Command, withSession: WithSession): void {
   program
@@ -16,7 +16,7 @@ export function addDownCommand(program: Command, withSession: WithSession): void
     .action(withSession(down))
 }
 
-async function down({ deps, options, output, signal }: Session): Promise<ExitCode> {
+async function down({ deps, options, output, signal }: CliSession): Promise<ExitCode> {
   const { bringDown } = await import('../../../peer/offline/down.js')
   const { docker: socket } = options as { readonly docker?: string }
   const ended = await bringDown({ dir: dataDir(deps, options), socket, usualSocket: deps.findEngine?.(), signal }).catch(

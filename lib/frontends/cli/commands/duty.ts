@@ -4,7 +4,7 @@ import type { Duty, DutyRun } from '../../../protocol/contract/apps/leases.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column } from '../print/print.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 
 export function addDutyCommands(program: Command, withSession: WithSession): void {
   const duty = program.command('duty').description('manage the leader work, singletons, cron jobs and locks of your apps')
@@ -16,7 +16,7 @@ export function addDutyCommands(program: Command, withSession: WithSession): voi
   add('run <name>', 'run a cron job now, in addition to its schedule').action(withSession(runNow))
 }
 
-async function list(session: Session): Promise<ExitCode> {
+async function list(session: CliSession): Promise<ExitCode> {
   const duties = await (await session.cluster()).duties.list(session.call)
   const nowMs = session.deps.clock.wallMs()
   const columns: readonly Column<Duty>[] = [
@@ -37,7 +37,7 @@ async function list(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function runs(session: Session, name: string): Promise<ExitCode> {
+async function runs(session: CliSession, name: string): Promise<ExitCode> {
   const duties = await (await session.cluster()).duties.list(session.call)
   const duty = duties.items.find((each) => each.name === name)
   if (duty === undefined)
@@ -53,7 +53,7 @@ async function runs(session: Session, name: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function runNow(session: Session, name: string): Promise<ExitCode> {
+async function runNow(session: CliSession, name: string): Promise<ExitCode> {
   await (await session.cluster()).duties.run(name, session.call)
   session.output.value({ name }, `Requested a run of ${name}. See skein duty runs ${name}.`, name)
   return exitCodes.done

@@ -5,7 +5,7 @@ import { addSharedOptions, allNamespacesOption, type WithSession } from '../comm
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { printable } from '../print/print.js'
 import { printStream } from '../print/print-stream.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 import { type LogFlags, sinceOf } from './services/logs.js'
 
 export function addHistoryCommands(program: Command, withSession: WithSession): void {
@@ -29,18 +29,18 @@ export function addHistoryCommands(program: Command, withSession: WithSession): 
 
 type Flags = Pick<LogFlags, 'since' | 'follow'>
 
-async function showEvents(session: Session, flags: Flags): Promise<ExitCode> {
+async function showEvents(session: CliSession, flags: Flags): Promise<ExitCode> {
   const { events } = await session.cluster()
   return await showHistory(session, flags, events, (event) => textOf(event, session.options.allNamespaces))
 }
 
-async function showAudit(session: Session, flags: Flags): Promise<ExitCode> {
+async function showAudit(session: CliSession, flags: Flags): Promise<ExitCode> {
   const { audit } = await session.cluster()
   return await showHistory(session, flags, audit, ({ at, text }) => [printable(`${at.toISOString()} ${text}`)])
 }
 
 async function showHistory<Item extends Pick<ClusterEvent, 'id' | 'stale'>>(
-  session: Session,
+  session: CliSession,
   flags: Flags,
   read: (o: EventOptions) => AsyncIterable<Item>,
   linesOf: (item: Item) => readonly string[],

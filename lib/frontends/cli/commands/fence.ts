@@ -4,7 +4,7 @@ import { removeGuarded } from '../../../runtime/drivers/docker/container-guard.j
 import { driverDirOf } from '../../../runtime/drivers/driver-dir.js'
 import { formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { dataDir, type Session } from '../session.js'
+import { type CliSession, dataDir } from '../session.js'
 
 export function addFenceCommand(program: Command, withSession: WithSession): void {
   program
@@ -15,7 +15,7 @@ export function addFenceCommand(program: Command, withSession: WithSession): voi
     .action(withSession(fence))
 }
 
-async function fence({ deps, options, output }: Session): Promise<ExitCode> {
+async function fence({ deps, options, output }: CliSession): Promise<ExitCode> {
   const removed = await removeGuarded(driverDirOf(dataDir(deps, options), defaultImageDriver))
   output.value({ removed }, `self-fencing containers removed: ${removed.length}`, removed)
   return exitCodes.done

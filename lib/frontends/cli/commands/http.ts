@@ -6,7 +6,7 @@ import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { duration } from '../flags.js'
 import { durationText } from '../print/print.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 
 export function addWhyCommand(program: Command, withSession: WithSession): void {
   const command = program
@@ -25,7 +25,7 @@ export function addHoldCommands(service: Command, withSession: WithSession): voi
   addSharedOptions(service.command('release <service>').description('release held requests early')).action(withSession(release))
 }
 
-async function explainUrl(session: Session, url: string, { address }: { readonly address?: string }): Promise<ExitCode> {
+async function explainUrl(session: CliSession, url: string, { address }: { readonly address?: string }): Promise<ExitCode> {
   const response = await (await session.cluster()).why(url, { ...session.call, ...(address !== undefined && { address }) })
   const { steps, broken } = response
   if (response.stale === true) session.output.printStale()
@@ -41,16 +41,16 @@ async function explainUrl(session: Session, url: string, { address }: { readonly
   return broken === undefined ? exitCodes.done : exitCodes.failed
 }
 
-async function hold(session: Session, ref: string, { for: forMs = holdMsMax }: { readonly for?: number }): Promise<ExitCode> {
+async function hold(session: CliSession, ref: string, { for: forMs = holdMsMax }: { readonly for?: number }): Promise<ExitCode> {
   const held = await (await session.cluster()).services.hold(ref, { ...session.call, forMs })
   return show(session, held, `is held for ${durationText(forMs)}, or until \`skein service release ${held.service}\``)
 }
 
-async function release(session: Session, ref: string): Promise<ExitCode> {
+async function release(session: CliSession, ref: string): Promise<ExitCode> {
   return show(session, await (await session.cluster()).services.release(ref, session.call), 'is released')
 }
 
-function show({ output }: Session, held: Hold, message: string): ExitCode {
+function show({ output }: CliSession, held: Hold, message: string): ExitCode {
   output.value(held, `${held.service} ${message}`, held.service)
   if (held.unconfirmed.length === 0) return exitCodes.done
   output.print(`these nodes did not confirm: ${held.unconfirmed.join(', ')}`)

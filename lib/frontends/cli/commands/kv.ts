@@ -7,7 +7,7 @@ import { printLongList } from '../print/long-list.js'
 import { bytesAsJson } from '../print/output.js'
 import { type Column, printable } from '../print/print.js'
 import { printStream } from '../print/print-stream.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 import { removeEach } from './remove-each.js'
 
 export function addKvCommands(program: Command, withSession: WithSession): void {
@@ -94,7 +94,7 @@ function ttlOf({ ttl }: { readonly ttl?: number }): { readonly ttlMs?: number } 
   return ttl === undefined ? {} : { ttlMs: Math.ceil(ttl) }
 }
 
-async function get(session: Session, key: string, options: { readonly stale?: boolean }): Promise<ExitCode> {
+async function get(session: CliSession, key: string, options: { readonly stale?: boolean }): Promise<ExitCode> {
   const { kv } = await session.cluster()
   const found = await kv.get(key, { ...session.call, ...(options.stale === undefined ? {} : { stale: options.stale }) })
   if (found === undefined) throw noSuchKey(key)
@@ -104,7 +104,7 @@ async function get(session: Session, key: string, options: { readonly stale?: bo
 }
 
 async function put(
-  session: Session,
+  session: CliSession,
   key: string,
   value: string,
   options: { readonly ifVersion?: number | 'absent'; readonly ttl?: number },
@@ -118,7 +118,7 @@ async function put(
 }
 
 async function increment(
-  session: Session,
+  session: CliSession,
   key: string,
   options: { readonly by?: number; readonly ttl?: number },
 ): Promise<ExitCode> {
@@ -128,7 +128,7 @@ async function increment(
   return exitCodes.done
 }
 
-async function watch(session: Session, prefix: string | undefined, { since }: { readonly since?: number }): Promise<ExitCode> {
+async function watch(session: CliSession, prefix: string | undefined, { since }: { readonly since?: number }): Promise<ExitCode> {
   const { kv } = await session.cluster()
   const { output, signal } = session
   return await printStream(session, kv.watch(prefix ?? '', { signal, ...(since !== undefined && { since }) }), (change) => {
@@ -141,7 +141,7 @@ async function watch(session: Session, prefix: string | undefined, { since }: { 
   })
 }
 
-async function list(session: Session, prefix = ''): Promise<ExitCode> {
+async function list(session: CliSession, prefix = ''): Promise<ExitCode> {
   const { kv } = await session.cluster()
   await printLongList(session, kv.list(prefix, session.call), {
     columns: columnsFor(session.output.tableWidth),
@@ -151,7 +151,7 @@ async function list(session: Session, prefix = ''): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function remove(session: Session, keys: readonly string[]): Promise<ExitCode> {
+async function remove(session: CliSession, keys: readonly string[]): Promise<ExitCode> {
   const { kv } = await session.cluster()
   return removeEach(session, keys, async (key) => {
     // The API accepts deleting a missing key, but a user who mistyped the key needs an error.

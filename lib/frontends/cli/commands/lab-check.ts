@@ -7,9 +7,9 @@ import { type Stage, type StageResult, seedsDefault, stages } from '../../../lab
 import { formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { stageLines } from '../print/grade-text.js'
-import type { Session, SharedOptions } from '../session.js'
+import type { CliSession, SessionFlags } from '../session.js'
 
-interface CheckFlags extends SharedOptions {
+interface CheckFlags extends SessionFlags {
   readonly stage?: Stage
   readonly seed?: number
   readonly seeds?: number
@@ -46,7 +46,7 @@ function positive(text: string): number {
   throw new InvalidArgumentError('Expected a whole number from 1 to 9999999.')
 }
 
-async function writeStarter({ deps, output }: Session, file: string): Promise<ExitCode> {
+async function writeStarter({ deps, output }: CliSession, file: string): Promise<ExitCode> {
   const { starter } = await import('../../../lab/grader/index.js')
   const path = resolve(deps.cwd, file)
   const name = commandText([file])
@@ -66,7 +66,7 @@ async function writeStarter({ deps, output }: Session, file: string): Promise<Ex
 }
 
 /** The form decides, and never the disk: a grading script must not run a file that a student has named in place of a link. */
-function check(session: Session, subject: string): Promise<ExitCode> {
+function check(session: CliSession, subject: string): Promise<ExitCode> {
   const flags: CheckFlags = session.options
   const isLink = flags.challenge !== undefined || /^(?:(?:https?|file):\/\/|#)|#\w+=/.test(subject)
   const foreign = isLink ? (['stage', 'seed', 'seeds', 'trace'] as const).find((flag) => flags[flag] !== undefined) : undefined
@@ -74,7 +74,7 @@ function check(session: Session, subject: string): Promise<ExitCode> {
   return isLink ? checkChallenge(session, subject, flags) : checkFile(session, subject, flags)
 }
 
-async function checkChallenge({ deps, output }: Session, link: string, flags: CheckFlags): Promise<ExitCode> {
+async function checkChallenge({ deps, output }: CliSession, link: string, flags: CheckFlags): Promise<ExitCode> {
   const { checkLink } = await import('../../../lab/raft-lab/check-link.js')
   const { readCourse } = await import('../../../lab/raft-lab/course-file.js')
   const course = flags.course === undefined ? undefined : await readCourse(resolve(deps.cwd, flags.course))
@@ -86,7 +86,7 @@ async function checkChallenge({ deps, output }: Session, link: string, flags: Ch
   return { solved: exitCodes.done, unsolved: exitCodes.failed, invalid: exitCodes.usage }[outcome]
 }
 
-async function checkFile({ deps, output, signal }: Session, file: string, flags: CheckFlags): Promise<ExitCode> {
+async function checkFile({ deps, output, signal }: CliSession, file: string, flags: CheckFlags): Promise<ExitCode> {
   const isTraced = flags.trace === true
   if (isTraced && (flags.stage === undefined || flags.seed === undefined)) reject('trace', true, 'needs --stage and --seed')
   const path = await realpath(resolve(deps.cwd, file)).catch((error: unknown) =>

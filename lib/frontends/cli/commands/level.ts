@@ -3,7 +3,7 @@ import type { LevelObstacle } from '../../../model/level.js'
 import type { Level } from '../../../protocol/contract/level.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 
 export function addLevelCommands(program: Command, withSession: WithSession): void {
   const level = program.command('level').description('manage the cluster feature level during upgrades')
@@ -16,7 +16,7 @@ export function addLevelCommands(program: Command, withSession: WithSession): vo
   )
 }
 
-async function carryOut(session: Session, method: keyof Level): Promise<ExitCode> {
+async function carryOut(session: CliSession, method: keyof Level): Promise<ExitCode> {
   const status = await (await session.cluster()).level[method](session.call)
   const { level, waitsFor, stale } = status
   if (stale) session.output.printStale()

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander'
-import { memory } from '../../../base/text/size-text.js'
+import { formatMemory } from '../../../base/text/size-text.js'
 import { parseMemoryBytes } from '../../../features/stacks/compose/values/memory.js'
 import { listOf } from '../../../model/nodes/host-measures.js'
 import { invalidOption } from '../../../model/options.js'
@@ -11,9 +11,9 @@ import { invalid } from '../../../model/validate.js'
 import type { Namespace, NamespaceDetail } from '../../../protocol/contract/namespaces.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { count, cpus, gathered, integer, memoryBytes, pair, pairOf } from '../flags.js'
+import { collectPairs, collectValues, count, cpus, integer, memoryBytes, pairOf } from '../flags.js'
 import { type Column, createdColumn, labelsColumn, labelTexts } from '../print/print.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 import { removeEach } from './remove-each.js'
 
 /** The flags of lists, by the field that they set. An update has `--…-add` and `--…-rm`. */
@@ -57,7 +57,11 @@ type Flags = Readonly<Record<string, unknown>>
 export function addNamespaceCommands(program: Command, withSession: WithSession): void {
   const namespace = program.command('namespace').description('manage namespaces, which isolate teams and set their quotas')
   const add = (usage: string, description: string): Command => addSharedOptions(namespace.command(usage).description(description))
-  const creating = add('create <name>', 'create a namespace').option('--label <key=value>', 'set a label; may be repeated', pair)
+  const creating = add('create <name>', 'create a namespace').option(
+    '--label <key=value>',
+    'set a label; may be repeated',
+    collectPairs,
+  )
   for (const { flag, value, description } of Object.values(lists))
     creating.option(`--${flag} <${value}>`, `${description}; may be repeated`, items)
   creating.option('--adopt <id>', 'adopt the volumes and snapshots of a removed namespace with the same name')
@@ -65,8 +69,8 @@ export function addNamespaceCommands(program: Command, withSession: WithSession)
   add('ls', 'list namespaces').action(withSession(list))
   add('inspect <name>', 'show the settings and quota usage of a namespace').action(withSession(inspect))
   const updating = add('update <name>', 'update a namespace; the value none removes a default or resets a quota')
-    .option('--label-add <key=value>', 'add or change a label; may be repeated', pair)
-    .option('--label-rm <key>', 'remove a label', gathered)
+    .option('--label-add <key=value>', 'add or change a label; may be repeated', collectPairs)
+    .option('--label-rm <key>', 'remove a label', collectValues)
   for (const { flag, value, description } of Object.values(lists))
     updating
       .option(`--${flag}-add <${value}>`, description, items)
@@ -133,7 +137,7 @@ function amountsOf(flags: Flags): SettingsChange {
   }
 }
 
-async function create(session: Session, name: string, flags: Flags): Promise<ExitCode> {
+async function create(session: CliSession, name: string, flags: Flags): Promise<ExitCode> {
   const input = Object.entries(lists).flatMap(([field, { flag }]) => (flags[flag] ? [[field, flags[flag]] as const] : []))
   const labels = (flags.label ?? {}) as Readonly<Record<string, string>>
   const spec = {
@@ -154,7 +158,7 @@ async function create(session: Session, name: string, flags: Flags): Promise<Exi
   return exitCodes.done
 }
 
-async function update(session: Session, name: string, flags: Flags): Promise<ExitCode> {
+async function update(session: CliSession, name: string, flags: Flags): Promise<ExitCode> {
   const { namespaces } = await session.cluster()
   const was = await namespaces.get(name, session.call)
   const changed = Object.entries(lists).flatMap(([field, { flag }]) => {
@@ -179,12 +183,12 @@ async function update(session: Session, name: string, flags: Flags): Promise<Exi
   return exitCodes.done
 }
 
-async function list(session: Session): Promise<ExitCode> {
+async function list(session: CliSession): Promise<ExitCode> {
   const namespaces = await (await session.cluster()).namespaces.list({}, session.call)
   const columns: readonly Column<Namespace>[] = [
     { head: 'NAME', text: ({ name, isPurging }) => (isPurging ? `${name} (being removed)` : name) },
     { head: 'CPUS', text: ({ quota }) => String(quota?.cpus ?? '') },
-    { head: 'MEMORY', text: ({ quota }) => (quota?.memoryBytes === undefined ? '' : memory(quota.memoryBytes)) },
+    { head: 'MEMORY', text: ({ quota }) => (quota?.memoryBytes === undefined ? '' : formatMemory(quota.memoryBytes)) },
     { head: 'HOSTS', text: ({ hosts = [] }) => hosts.join(',') },
     { head: 'PORTS', text: ({ ports = [] }) => ports.join(',') },
     { head: 'ALLOWED', text: ({ allow = [] }) => allow.join(',') },
@@ -195,7 +199,7 @@ async function list(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function inspect(session: Session, name: string): Promise<ExitCode> {
+async function inspect(session: CliSession, name: string): Promise<ExitCode> {
   const found = await (await session.cluster()).namespaces.get(name, session.call)
   session.output.value(found, [...settingLines(found), '', ...usageLines(found)], name)
   return exitCodes.done
@@ -215,7 +219,9 @@ function settingLines({
 }: NamespaceDetail): string[] {
   const displayed = defaultFlags.flatMap(({ flag, field }) => {
     const amount = defaults[field]
-    return amount === undefined ? [] : `${flag.replace('default-', '')} ${field.endsWith('Bytes') ? memory(amount) : amount}`
+    return amount === undefined
+      ? []
+      : `${flag.replace('default-', '')} ${field.endsWith('Bytes') ? formatMemory(amount) : amount}`
   })
   const policy = { allowed: allow, hosts, ports, defaults: displayed, 'priority-max': [priorityMax], weight: [weight] }
   const rows = {
@@ -230,7 +236,7 @@ function settingLines({
 
 function usageLines({ usage }: NamespaceDetail): string[] {
   const amount = (value: number | undefined, unit: QuotaUse['unit']): string =>
-    value === undefined ? '-' : unit === 'bytes' ? memory(value) : String(value)
+    value === undefined ? '-' : unit === 'bytes' ? formatMemory(value) : String(value)
   const rows = Object.entries(usage).map(([name, { unit, used, limit, reclaims }]) => [
     name,
     amount(used, unit),
@@ -243,7 +249,7 @@ function usageLines({ usage }: NamespaceDetail): string[] {
   )
 }
 
-async function remove(session: Session, names: readonly string[], { purge, plan, detach }: Flags): Promise<ExitCode> {
+async function remove(session: CliSession, names: readonly string[], { purge, plan, detach }: Flags): Promise<ExitCode> {
   if (plan && !purge) throw invalidOption('plan', '--plan lists what a purge would remove; add --purge', undefined)
   const { namespaces } = await session.cluster()
   if (!purge) return removeEach(session, names, (name) => namespaces.remove(name, session.call))

@@ -3,20 +3,20 @@ import type { EngineNetwork } from '../../../model/traffic/network.js'
 import type { Network } from '../../../protocol/contract/networks.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { pair } from '../flags.js'
+import { collectPairs } from '../flags.js'
 import { type Column, createdColumn, labelsColumn } from '../print/print.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 import { removeEach } from './remove-each.js'
 
 export function addNetworkCommands(program: Command, withSession: WithSession): void {
   const network = program.command('network').description('manage networks, which let services discover each other')
   const add = (usage: string, description: string): Command => addSharedOptions(network.command(usage).description(description))
   add('create <name>', 'create a network')
-    .option('--label <key=value>', 'set a label; may be repeated', pair)
+    .option('--label <key=value>', 'set a label; may be repeated', collectPairs)
     .option('--routed', 'give each container an address that works on every node, through WireGuard (preview)')
     .option('--internal', 'block outbound access from containers through this network')
     .option('--subnet <range>', 'subnet in CIDR format, such as 172.30.0.0/24 (default: a free range)')
-    .option('--opt <key=value>', 'set a Docker bridge driver option; may be repeated', pair)
+    .option('--opt <key=value>', 'set a Docker bridge driver option; may be repeated', collectPairs)
     .option('--existing <name>', 'use a Docker network that already exists on every node')
     .action(withSession(create))
   add('ls', 'list networks').addOption(allNamespacesOption()).action(withSession(list))
@@ -32,7 +32,7 @@ interface CreateFlags extends Omit<EngineNetwork, 'driverOptions'> {
 }
 
 async function create(
-  session: Session,
+  session: CliSession,
   name: string,
   { label, internal, subnet, opt, existing, routed }: CreateFlags,
 ): Promise<ExitCode> {
@@ -55,13 +55,13 @@ async function create(
   return exitCodes.done
 }
 
-async function setPool(session: Session, range: string): Promise<ExitCode> {
+async function setPool(session: CliSession, range: string): Promise<ExitCode> {
   await (await session.cluster()).networks.setPool(range, session.call)
   session.output.value({ pool: range }, `new routed networks get their subnets from ${range}`, [])
   return exitCodes.done
 }
 
-async function list(session: Session): Promise<ExitCode> {
+async function list(session: CliSession): Promise<ExitCode> {
   const networks = await (await session.cluster()).networks.list({}, session.call)
   const nowMs = session.deps.clock.wallMs()
   const columns: readonly Column<Network>[] = [
@@ -75,12 +75,12 @@ async function list(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function inspect(session: Session, ref: string): Promise<ExitCode> {
+async function inspect(session: CliSession, ref: string): Promise<ExitCode> {
   session.output.json(await (await session.cluster()).networks.get(ref, session.call))
   return exitCodes.done
 }
 
-async function remove(session: Session, refs: readonly string[]): Promise<ExitCode> {
+async function remove(session: CliSession, refs: readonly string[]): Promise<ExitCode> {
   const { networks } = await session.cluster()
   return removeEach(session, refs, (ref) => networks.remove(ref, session.call))
 }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
-import { memory } from '../../../base/text/size-text.js'
+import { formatMemory } from '../../../base/text/size-text.js'
 import { dataLinesOf, linesOfFates } from '../../../model/data/fate-lines.js'
 import { softwareOf } from '../../../model/level.js'
 import { driverTroubles } from '../../../model/nodes/driver-status.js'
@@ -9,16 +9,16 @@ import { allNamespaces, qualifiedName } from '../../../model/tenants/namespace.j
 import type { Node } from '../../../protocol/contract/nodes.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { duration, gathered } from '../flags.js'
+import { collectValues, duration } from '../flags.js'
 import { namespaceColumn } from '../print/output.js'
 import { planLines, strandedLines } from '../print/plan-text.js'
 import { type Column, labelTexts, printable } from '../print/print.js'
 import { progressOptions } from '../print/progress.js'
 import { TransferProgress } from '../print/transfer-progress.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 import { printRetainedCopies } from './data/volume-transfers.js'
 import { removeEach } from './remove-each.js'
-import type { WaitOptions } from './services/service-wait.js'
+import type { WaitFlags } from './services/service-wait.js'
 import { taskColumns } from './services/task.js'
 
 export function addNodeCommands(program: Command, withSession: WithSession): void {
@@ -44,7 +44,7 @@ export function addNodeCommands(program: Command, withSession: WithSession): voi
   add('promote <node>', 'promote a worker to manager; its tasks keep running').action(withSession(setRole('promote')))
   add('demote <node>', 'demote a manager to worker; its tasks keep running').action(withSession(setRole('demote')))
   add('label <node> [key=value...]', 'add, update or remove node labels')
-    .option('--remove <key>', 'label to remove; may be repeated', gathered)
+    .option('--remove <key>', 'label to remove; may be repeated', collectValues)
     .action(withSession(label))
   add('rm <node...>', 'permanently remove nodes that are down')
     .option('--force', 'remove the node even if it is not down')
@@ -66,7 +66,7 @@ export const nodeColumns: readonly Column<Node>[] = [
   {
     head: 'MEMORY',
     text: ({ reserved, description }) =>
-      `${memory(reserved.memoryBytes)} / ${description === undefined ? '?' : memory(description.resources.memoryBytes)}`,
+      `${formatMemory(reserved.memoryBytes)} / ${description === undefined ? '?' : formatMemory(description.resources.memoryBytes)}`,
   },
   { head: 'TASKS', text: ({ tasks }) => String(tasks) },
   { head: 'VERSION', text: (node) => softwareOf(node)?.version ?? '?' },
@@ -85,7 +85,7 @@ const genericColumn: Column<Node> = {
 const stateSigns = { ready: '✔', down: '✖', degraded: '◐', unknown: '○' } as const
 const stateTones = { ready: 'good', down: 'bad', degraded: 'waiting', unknown: 'waiting' } as const
 
-async function list(session: Session): Promise<ExitCode> {
+async function list(session: CliSession): Promise<ExitCode> {
   const nodes = await (await session.cluster()).nodes.list(session.call)
   const hasGeneric = nodes.items.some(({ description }) => description?.generic !== undefined)
   const at = nodeColumns.findIndex(({ head }) => head === 'TASKS')
@@ -93,7 +93,7 @@ async function list(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function ps(session: Session, ref: string): Promise<ExitCode> {
+async function ps(session: CliSession, ref: string): Promise<ExitCode> {
   const cluster = (await session.cluster()).namespace(session.namespace ?? allNamespaces)
   const tasks = await cluster.tasks.list({ node: ref }, session.call)
   const columns = taskColumns(session.deps.clock.wallMs(), tasks.items)
@@ -102,20 +102,20 @@ async function ps(session: Session, ref: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function inspect(session: Session, ref: string): Promise<ExitCode> {
+async function inspect(session: CliSession, ref: string): Promise<ExitCode> {
   session.output.json(await (await session.cluster()).nodes.get(ref, session.call))
   return exitCodes.done
 }
 
 async function drain(
-  session: Session,
+  session: CliSession,
   ref: string,
   {
     detach = false,
     hold,
     moveVolumes,
     plan,
-  }: WaitOptions & { readonly hold?: number; readonly moveVolumes?: boolean; readonly plan?: boolean },
+  }: WaitFlags & { readonly hold?: number; readonly moveVolumes?: boolean; readonly plan?: boolean },
 ): Promise<ExitCode> {
   const { nodes } = await session.cluster()
   if (plan) {
@@ -159,19 +159,19 @@ async function drain(
   return printAvailability(session, node)
 }
 
-function setAvailability(method: 'pause' | 'activate'): (session: Session, ref: string) => Promise<ExitCode> {
+function setAvailability(method: 'pause' | 'activate'): (session: CliSession, ref: string) => Promise<ExitCode> {
   return async (session, ref) => {
     const { nodes } = await session.cluster()
     return printAvailability(session, await nodes[method](ref, session.call))
   }
 }
 
-function printAvailability(session: Session, node: Node): ExitCode {
+function printAvailability(session: CliSession, node: Node): ExitCode {
   session.output.value(node, `${node.name} is set to ${node.availability}`, node.id)
   return exitCodes.done
 }
 
-function setRole(method: 'promote' | 'demote'): (session: Session, ref: string) => Promise<ExitCode> {
+function setRole(method: 'promote' | 'demote'): (session: CliSession, ref: string) => Promise<ExitCode> {
   return async (session, ref) => {
     const { nodes } = await session.cluster()
     const node = await nodes[method](ref, session.call)
@@ -182,7 +182,7 @@ function setRole(method: 'promote' | 'demote'): (session: Session, ref: string) 
 }
 
 async function label(
-  session: Session,
+  session: CliSession,
   ref: string,
   pairs: readonly string[],
   options: { readonly remove?: readonly string[] },
@@ -206,7 +206,7 @@ async function label(
   return exitCodes.done
 }
 
-async function remove(session: Session, refs: readonly string[], options: { readonly force?: boolean }): Promise<ExitCode> {
+async function remove(session: CliSession, refs: readonly string[], options: { readonly force?: boolean }): Promise<ExitCode> {
   const { nodes } = await session.cluster()
   return removeEach(session, refs, (ref) =>
     nodes.remove(ref, { ...session.call, ...(options.force === undefined ? {} : { force: options.force }) }),

@@ -7,7 +7,7 @@ import { addSharedOptions, allNamespacesOption, type WithSession } from '../comm
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count } from '../flags.js'
 import { age, type Column, durationText } from '../print/print.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 
 type Removable = Exclude<QueueJobState, 'active'>
 
@@ -45,7 +45,7 @@ export function addQueueCommands(program: Command, withSession: WithSession): vo
   add('resume <queue>', 'resume a paused queue').action(withSession(resume))
 }
 
-async function list(session: Session): Promise<ExitCode> {
+async function list(session: CliSession): Promise<ExitCode> {
   const queues = await (await session.cluster()).queues.list(session.call)
   const columns: readonly Column<QueueStatus>[] = [
     { head: 'NAME', text: ({ name }) => name },
@@ -60,7 +60,7 @@ async function list(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function inspect(session: Session, name: string, id: string | undefined): Promise<ExitCode> {
+async function inspect(session: CliSession, name: string, id: string | undefined): Promise<ExitCode> {
   const { queues, status } = await find(session, name)
   if (id === undefined) {
     const dead = await queues.jobs(name, { ...session.call, state: 'dead', limit: displayedDeadMax })
@@ -74,7 +74,7 @@ async function inspect(session: Session, name: string, id: string | undefined): 
 }
 
 async function jobs(
-  session: Session,
+  session: CliSession,
   name: string,
   o: { readonly state?: QueueJobState; readonly limit?: number },
 ): Promise<ExitCode> {
@@ -94,7 +94,7 @@ async function jobs(
   return exitCodes.done
 }
 
-async function schedules(session: Session, name: string, { limit = 100 }: { readonly limit?: number }): Promise<ExitCode> {
+async function schedules(session: CliSession, name: string, { limit = 100 }: { readonly limit?: number }): Promise<ExitCode> {
   const { queues, version } = await find(session, name)
   const { items, hasMore } = await firstItems(limit, (page) => queues.schedules(name, { ...session.call, ...page }))
   const columns: readonly Column<QueueSchedule>[] = [
@@ -131,27 +131,27 @@ async function firstItems<Item>(
   return { items, hasMore: after !== undefined }
 }
 
-async function unschedule(session: Session, name: string, ids: readonly string[]): Promise<ExitCode> {
+async function unschedule(session: CliSession, name: string, ids: readonly string[]): Promise<ExitCode> {
   const { queues } = await find(session, name)
   let removed = 0
   for (const id of new Set(ids)) removed += Number(await queues.unschedule(name, id, session.call))
   return report(session, name, ids, ['removed', removed, 'schedule'], 'unknown')
 }
 
-async function retry(session: Session, name: string, ids: readonly string[]): Promise<ExitCode> {
+async function retry(session: CliSession, name: string, ids: readonly string[]): Promise<ExitCode> {
   const { queues } = await find(session, name)
   const retried = await queues.retry(name, { ...session.call, ids: ids.length === 0 ? undefined : ids })
   return report(session, name, ids, ['retried', retried], 'unknown, or not dead')
 }
 
-async function promote(session: Session, name: string, ids: readonly string[]): Promise<ExitCode> {
+async function promote(session: CliSession, name: string, ids: readonly string[]): Promise<ExitCode> {
   const { queues } = await find(session, name)
   const promoted = await queues.promote(name, ids, session.call)
   return report(session, name, ids, ['promoted', promoted], 'unknown, not delayed, or reserved for a blocked worker')
 }
 
 async function cancel(
-  session: Session,
+  session: CliSession,
   name: string,
   ids: readonly string[],
   o: { readonly force?: boolean },
@@ -167,7 +167,7 @@ async function cancel(
 }
 
 async function purge(
-  session: Session,
+  session: CliSession,
   name: string,
   ids: readonly string[],
   o: { readonly state?: readonly Removable[]; readonly all?: boolean },
@@ -179,20 +179,20 @@ async function purge(
 }
 
 /** A queue can be paused before its first job. */
-async function pause(session: Session, name: string): Promise<ExitCode> {
+async function pause(session: CliSession, name: string): Promise<ExitCode> {
   await (await session.cluster()).queues.pause(name, session.call)
   session.output.value({ name, isPaused: true }, `queue ${name} is paused`, name)
   return exitCodes.done
 }
 
-async function resume(session: Session, name: string): Promise<ExitCode> {
+async function resume(session: CliSession, name: string): Promise<ExitCode> {
   await (await find(session, name)).queues.resume(name, session.call)
   session.output.value({ name, isPaused: false }, `queue ${name} runs`, name)
   return exitCodes.done
 }
 
 /** The API takes an unknown queue for an empty one, which would hide a typing error. */
-async function find(session: Session, name: string) {
+async function find(session: CliSession, name: string) {
   const { queues } = await session.cluster()
   const { items, version } = await queues.list(session.call)
   const status = items.find((each) => each.name === name)
@@ -202,7 +202,7 @@ async function find(session: Session, name: string) {
 }
 
 function report(
-  { output }: Session,
+  { output }: CliSession,
   name: string,
   ids: readonly string[],
   [verb, done, noun = 'job']: readonly [string, number, string?],

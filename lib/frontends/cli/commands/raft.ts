@@ -1,13 +1,13 @@
 import { basename, resolve } from 'node:path'
 import type { Command } from 'commander'
-import { memory } from '../../../base/text/size-text.js'
+import { formatMemory } from '../../../base/text/size-text.js'
 import type { DumpLine, DumpOptions, RaftDirReport } from '../../../peer/offline/inspect-raft.js'
 import type { RaftDirRecovery } from '../../../peer/offline/raft-recovery.js'
 import { formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count } from '../flags.js'
 import { printable } from '../print/print.js'
-import { passphraseIn, type Session } from '../session.js'
+import { type CliSession, passphraseIn } from '../session.js'
 
 export function addRaftCommands(program: Command, withSession: WithSession): void {
   const raft = program.command('raft').description('inspect or recover the Raft log of a stopped manager')
@@ -27,7 +27,7 @@ export function addRaftCommands(program: Command, withSession: WithSession): voi
     .action(withSession(recover))
 }
 
-async function verify(session: Session, dir: string): Promise<ExitCode> {
+async function verify(session: CliSession, dir: string): Promise<ExitCode> {
   const { verifyRaftDir } = await import('../../../peer/offline/inspect-raft.js')
   const report = await verifyRaftDir(resolve(session.deps.cwd, dir))
   session.output.value(report, verifyText(report), report.dir)
@@ -44,11 +44,11 @@ function verifyText({ dir, segments, snapshots, hardState, lastIndex, lastTerm, 
     const status =
       tail === 'torn' ? 'torn: the last write is incomplete and was never acknowledged; the next start discards it' : tail
     lines.push(
-      `  ${tail === 'damaged' ? '✖' : '✔'} ${basename(file)}  ${records} records, ${range}, ${memory(sizeBytes)}, ${status}`,
+      `  ${tail === 'damaged' ? '✖' : '✔'} ${basename(file)}  ${records} records, ${range}, ${formatMemory(sizeBytes)}, ${status}`,
     )
   }
   for (const { index, term, state, chunks, sizeBytes } of snapshots) {
-    lines.push(`  ○ snapshot at ${index} (term ${term})  ${state}, ${chunks} chunks, ${memory(sizeBytes)}`)
+    lines.push(`  ○ snapshot at ${index} (term ${term})  ${state}, ${chunks} chunks, ${formatMemory(sizeBytes)}`)
   }
   if (hardState !== undefined) {
     const { term, vote, commit } = hardState
@@ -64,7 +64,7 @@ function verifyText({ dir, segments, snapshots, hardState, lastIndex, lastTerm, 
   return lines
 }
 
-async function dump(session: Session, dir: string, range: DumpOptions): Promise<ExitCode> {
+async function dump(session: CliSession, dir: string, range: DumpOptions): Promise<ExitCode> {
   const { dumpRaftDir } = await import('../../../peer/offline/inspect-raft.js')
   const lines = await dumpRaftDir(resolve(session.deps.cwd, dir), { ...range, passphrase: passphraseIn(session.deps) })
   if (session.output.options.format === 'json') session.output.value(lines, '', '')
@@ -78,7 +78,7 @@ interface RecoverFlags {
   readonly yes?: boolean
 }
 
-async function recover(session: Session, dir: string, { yes = false }: RecoverFlags): Promise<ExitCode> {
+async function recover(session: CliSession, dir: string, { yes = false }: RecoverFlags): Promise<ExitCode> {
   const { planRaftDirRecovery, recoverRaftDir } = await import('../../../peer/offline/raft-recovery.js')
   const path = resolve(session.deps.cwd, dir)
   const report = await (yes ? recoverRaftDir : planRaftDirRecovery)(path, { passphrase: passphraseIn(session.deps) })

@@ -1,13 +1,13 @@
 import { messageOf } from '../../../base/errors.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 
 /**
  * Removes each item in turn. Continues after a failure, and throws the first failure at the end.
  * @param settle Waits until the removed items are gone.
  */
 export async function removeEach(
-  session: Session,
+  session: CliSession,
   refs: readonly string[],
   remove: (ref: string) => Promise<void>,
   settle: () => Promise<void> = async () => undefined,

@@ -5,7 +5,7 @@ import type { Node } from '../../../protocol/contract/nodes.js'
 import { addSharedOptions, formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { lineOfStdin, noPassphrase, passphraseOf } from '../passphrase.js'
-import { dataDir, passphraseIn, type Session } from '../session.js'
+import { type CliSession, dataDir, passphraseIn } from '../session.js'
 
 export function addSecurityCommands(program: Command, withSession: WithSession): void {
   const role = new Argument('<role>', 'role whose join token to rotate').choices(['worker', 'manager'])
@@ -39,21 +39,21 @@ function addDirCommand(program: Command, name: string, description: string): Com
     .addOption(formatOption())
 }
 
-async function newToken(session: Session): Promise<ExitCode> {
+async function newToken(session: CliSession): Promise<ExitCode> {
   const { makeFoundingToken } = await import('../../../protocol/security/join-token.js')
   const token = makeFoundingToken()
   session.output.value({ token }, token, token)
   return exitCodes.done
 }
 
-async function rotateToken(session: Session, role: NodeRole): Promise<ExitCode> {
+async function rotateToken(session: CliSession, role: NodeRole): Promise<ExitCode> {
   const onWarning = session.output.warn
   const join = await (await session.cluster()).tokens.rotate(role, { ...session.call, onWarning })
   session.output.value({ role, join }, join, join)
   return exitCodes.done
 }
 
-async function showRoots(session: Session): Promise<ExitCode> {
+async function showRoots(session: CliSession): Promise<ExitCode> {
   const cluster = await session.cluster()
   const authority = await cluster.ca.show(session.call)
   if (authority.stale === true) session.output.printStale()
@@ -64,7 +64,7 @@ async function showRoots(session: Session): Promise<ExitCode> {
   )
 }
 
-async function rotateRoot(session: Session): Promise<ExitCode> {
+async function rotateRoot(session: CliSession): Promise<ExitCode> {
   const cluster = await session.cluster()
   // List the nodes first: after the rotation, a client certified by the old root is refused.
   const { items } = await cluster.nodes.list(session.call)
@@ -75,7 +75,7 @@ async function rotateRoot(session: Session): Promise<ExitCode> {
 }
 
 function printAuthority(
-  session: Session,
+  session: CliSession,
   authority: CertificateAuthority,
   nodes: readonly Node[],
   more: readonly string[] = [],
@@ -99,7 +99,7 @@ interface LockFlags {
   readonly change?: boolean
 }
 
-async function lock(session: Session, { change = false }: LockFlags): Promise<ExitCode> {
+async function lock(session: CliSession, { change = false }: LockFlags): Promise<ExitCode> {
   const dir = dataDir(session.deps, session.options)
   const { lockPeerDir } = await import('../../../peer/offline/passphrase-lock.js')
   if (change) await lockPeerDir(dir, ...(await nextAndPresent(session)))
@@ -108,7 +108,7 @@ async function lock(session: Session, { change = false }: LockFlags): Promise<Ex
   return exitCodes.done
 }
 
-async function unlock(session: Session): Promise<ExitCode> {
+async function unlock(session: CliSession): Promise<ExitCode> {
   const dir = dataDir(session.deps, session.options)
   const { unlockPeerDir } = await import('../../../peer/offline/passphrase-lock.js')
   await unlockPeerDir(dir, await passphraseOf(session))
@@ -116,7 +116,7 @@ async function unlock(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function nextAndPresent({ deps }: Session): Promise<[next: string, present: string]> {
+async function nextAndPresent({ deps }: CliSession): Promise<[next: string, present: string]> {
   const present = passphraseIn(deps)
   if (present === undefined)
     throw noPassphrase('set SKEIN_PASSPHRASE to the current passphrase, and pass the new one as the first line of stdin')

@@ -4,14 +4,14 @@ import { invalidOption } from '../../../model/options.js'
 import type { WithSession } from '../command.js'
 import { contextsFile } from '../contexts.js'
 import type { ExitCode } from '../exit-codes.js'
-import { passphraseIn, type Session } from '../session.js'
-import { remote, report, routedOption, type ServerFlags, serverOptions, withNode, withPlan } from './server.js'
+import { type CliSession, passphraseIn } from '../session.js'
+import { printServerChange, remoteCommand, routedOption, type ServerFlags, serverOptions, withNode, withPlan } from './server.js'
 
 export function addUpgradeCommand(program: Command, withSession: WithSession): void {
   const server = program.commands.find((command) => command.name() === 'server') as Command
   withNode(
     withPlan(
-      remote(
+      remoteCommand(
         server,
         'upgrade',
         'back up the cluster, then upgrade one server at a time to this version of skein or a new Node version',
@@ -28,7 +28,7 @@ export function addUpgradeCommand(program: Command, withSession: WithSession): v
 }
 
 async function upgrade(
-  session: Session,
+  session: CliSession,
   flags: ServerFlags & { readonly node?: string; readonly backup?: string },
 ): Promise<ExitCode> {
   const { deps } = session
@@ -41,5 +41,5 @@ async function upgrade(
   const [backup, node] = [resolve(deps.cwd, flags.backup ?? usual), flags.node && resolve(deps.cwd, flags.node)]
   const { upgradeServers } = await import('../../servers/index.js')
   const change = await upgradeServers({ ...flags, ...options, context, backup, node, passphrase: passphraseIn(deps) })
-  return report(session, change, flags, `the context's servers run skein ${deps.version}`)
+  return printServerChange(session, change, flags, `the context's servers run skein ${deps.version}`)
 }

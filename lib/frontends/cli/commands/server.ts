@@ -4,12 +4,12 @@ import { invalidOption } from '../../../model/options.js'
 import type { ChangeOptions, ListedServer, ServerChange, ServerContext, ServerPlan, ServerSettings } from '../../servers/index.js'
 import { repeatedFlags, sharedFlags } from '../../servers/shared-flags.js'
 import { formatOption, type WithSession } from '../command.js'
-import { type Context, changeContexts, checkContextName, chosenContext, readContexts } from '../contexts.js'
+import { changeContexts, checkContextName, chosenContext, readContexts, type SavedContext } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { gathered, pair, timeout } from '../flags.js'
+import { collectPairs, collectValues, timeout } from '../flags.js'
 import { passphraseOf } from '../passphrase.js'
 import type { Column } from '../print/print.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 import { addRestoreFlags, cautionOf, type RestoreFlags, rebuildPrinter, targetOf } from './data/rebuild.js'
 
 export interface ServerFlags {
@@ -30,18 +30,20 @@ const servers = () => import('../../servers/index.js')
 export function addServerCommands(program: Command, withSession: WithSession): void {
   const server = program.command('server').description('install and manage skein on Linux servers over SSH')
   const up = program.commands.find((command) => command.name() === 'up') as Command
-  const add = remote(
+  const add = remoteCommand(
     server,
     'add [target...]',
     "install skein on user@host, and join the current context's cluster or bootstrap a new one",
   )
     .option('--new-context <name>', 'bootstrap or adopt a different cluster, and save it as a context with this name')
-    .option('--advertise <target=address>', 'address that other servers use to reach a server; may be repeated', pair)
+    .option('--advertise <target=address>', 'address that other servers use to reach a server; may be repeated', collectPairs)
     .option('--no-firewall', 'do not add ufw firewall rules')
     .addOption(routedOption())
   withSettings(withPlan(addRestoreFlags(add)), up).action(withSession(addAll))
-  remote(server, 'ls', 'list servers and their nodes').option('-q, --quiet', 'only print SSH targets').action(withSession(list))
-  withPlan(remote(server, 'rm <server...>', 'remove servers from the cluster and uninstall skein, keeping their data'))
+  remoteCommand(server, 'ls', 'list servers and their nodes')
+    .option('-q, --quiet', 'only print SSH targets')
+    .action(withSession(list))
+  withPlan(remoteCommand(server, 'rm <server...>', 'remove servers from the cluster and uninstall skein, keeping their data'))
     .option('--purge', 'also delete the data directory, settings and cluster volumes on the servers')
     .option(
       '--force',
@@ -71,7 +73,7 @@ export function addServerCommands(program: Command, withSession: WithSession): v
 }
 
 /** A command that reaches the servers of a context. */
-export function remote(server: Command, usage: string, description: string): Command {
+export function remoteCommand(server: Command, usage: string, description: string): Command {
   return server
     .command(usage)
     .description(description)
@@ -114,11 +116,11 @@ function withSettings(command: Command, up: Command): Command {
     command.addOption(required ? option.argParser(check) : option)
   }
   return command
-    .option('--env <name>', 'pass this environment variable from your shell to the peers; may be repeated', gathered)
-    .option('--unset <name>', 'remove a setting or a variable, such as acme-directory; may be repeated', gathered)
+    .option('--env <name>', 'pass this environment variable from your shell to the peers; may be repeated', collectValues)
+    .option('--unset <name>', 'remove a setting or a variable, such as acme-directory; may be repeated', collectValues)
 }
 
-function settingsOf({ deps }: Session, flags: InstallFlags): ServerSettings {
+function settingsOf({ deps }: CliSession, flags: InstallFlags): ServerSettings {
   const flagValue = (name: string) => Reflect.get(flags, new Option(`--${name}`).attributeName())
   const unset = (flags.unset ?? []).map((name) => [name.replace(/^--/, ''), null] as const)
   const isFlag = ([name]: readonly [string, null]) => /^[a-z][a-z-]*$/.test(name)
@@ -139,7 +141,7 @@ function settingsOf({ deps }: Session, flags: InstallFlags): ServerSettings {
 
 /** The context, the question and the progress of a command. Changes of the context are stored. */
 export function serverOptions(
-  session: Session,
+  session: CliSession,
   flags: ServerFlags,
   { isAdding = false } = {},
 ): ChangeOptions & { readonly context: ServerContext | undefined } {
@@ -164,7 +166,7 @@ export function serverOptions(
   const connect = stored?.connect ?? direct
   const store = async ({ connect, targets, nodes }: ServerContext): Promise<void> => {
     const before = readContexts(deps).contexts.find((each) => each.name === name)
-    const after: Context = {
+    const after: SavedContext = {
       ...before,
       name,
       connect,
@@ -193,7 +195,7 @@ export function serverOptions(
 }
 
 async function confirm(
-  { deps, output }: Session,
+  { deps, output }: CliSession,
   plan: ServerPlan,
   flags: ServerFlags,
   changesContext = false,
@@ -208,8 +210,8 @@ async function confirm(
 }
 
 /** Prints the outcome, without the context's key. */
-export function report(
-  { output }: Session,
+export function printServerChange(
+  { output }: CliSession,
   { plan, isApplied, warnings }: ServerChange,
   flags: ServerFlags,
   done: string,
@@ -224,11 +226,11 @@ export function report(
   return isApplied || flags.plan ? exitCodes.done : exitCodes.failed
 }
 
-function installOptions(session: Session, flags: InstallFlags) {
+function installOptions(session: CliSession, flags: InstallFlags) {
   return { ...flags, node: flags.node && resolve(session.deps.cwd, flags.node), settings: settingsOf(session, flags) }
 }
 
-async function addAll(session: Session, targets: readonly string[], input: InstallFlags & RestoreFlags): Promise<ExitCode> {
+async function addAll(session: CliSession, targets: readonly string[], input: InstallFlags & RestoreFlags): Promise<ExitCode> {
   const restore = await restoreOf(session, input)
   const flags = restore ? withRestoreContext(session, targets, input) : input
   const options = serverOptions(session, flags, { isAdding: true })
@@ -239,10 +241,10 @@ async function addAll(session: Session, targets: readonly string[], input: Insta
   const done = restore
     ? 'the data is restored; skein status shows which services still have to start, and scheduled backups wait for skein backups resume'
     : 'the servers are ready; skein deploy runs your stack on them'
-  return report(session, change, flags, done)
+  return printServerChange(session, change, flags, done)
 }
 
-async function restoreOf(session: Session, flags: RestoreFlags) {
+async function restoreOf(session: CliSession, flags: RestoreFlags) {
   const { deps, output } = session
   const target = targetOf(deps, flags)
   if (target === undefined) return undefined
@@ -253,7 +255,7 @@ async function restoreOf(session: Session, flags: RestoreFlags) {
 }
 
 /** The new servers are probably reached in the same way as the lost ones. */
-function withRestoreContext(session: Session, targets: readonly string[], flags: InstallFlags): InstallFlags {
+function withRestoreContext(session: CliSession, targets: readonly string[], flags: InstallFlags): InstallFlags {
   const { contexts, current } = readContexts(session.deps)
   const newContext = flags.newContext ?? session.options.context ?? contextFor(contexts, targets)
   const model = contexts.find(({ name }) => name === newContext) ?? contexts.find(({ name }) => name === current)
@@ -262,13 +264,13 @@ function withRestoreContext(session: Session, targets: readonly string[], flags:
 }
 
 /** A rebuild takes over the context whose servers it takes over, which may be its own earlier one. Other contexts stay. */
-function contextFor(contexts: readonly Context[], targets: readonly string[]): string {
+function contextFor(contexts: readonly SavedContext[], targets: readonly string[]): string {
   const own = contexts.find(({ ssh }) => ssh?.targets.every((target) => targets.includes(target)))
   const names = ['restored', ...contexts.map((_, at) => `restored-${at + 2}`)]
   return own?.name ?? names.find((each) => !contexts.some(({ name }) => name === each)) ?? ''
 }
 
-async function install(session: Session, flags: InstallFlags & { readonly joinStdin?: boolean }): Promise<ExitCode> {
+async function install(session: CliSession, flags: InstallFlags & { readonly joinStdin?: boolean }): Promise<ExitCode> {
   const { deps, output, signal } = session
   const change = await (await servers()).installServer({
     ...installOptions(session, flags),
@@ -277,15 +279,15 @@ async function install(session: Session, flags: InstallFlags & { readonly joinSt
     confirm: (plan) => confirm(session, plan, { ...flags, yes: true }),
     onProgress: (text) => output.print(text),
   })
-  return report(session, change, flags, 'the peer is running; check it with sudo skein status')
+  return printServerChange(session, change, flags, 'the peer is running; check it with sudo skein status')
 }
 
-async function remove(session: Session, targets: readonly string[], flags: ServerFlags): Promise<ExitCode> {
+async function remove(session: CliSession, targets: readonly string[], flags: ServerFlags): Promise<ExitCode> {
   const change = await (await servers()).removeServers({ ...flags, ...serverOptions(session, flags), targets })
-  return report(session, change, flags, `removed ${targets.join(', ')}`)
+  return printServerChange(session, change, flags, `removed ${targets.join(', ')}`)
 }
 
-async function list(session: Session, flags: ServerFlags): Promise<ExitCode> {
+async function list(session: CliSession, flags: ServerFlags): Promise<ExitCode> {
   const { context, ...options } = serverOptions(session, flags)
   if (context === undefined)
     throw invalidOption('context', 'context: none is in use; skein server add user@host creates one', undefined)

@@ -6,13 +6,21 @@ import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { printStream } from '../print/print-stream.js'
-import { type Frame, type Sort, type Subject, sorted, sorts, subjects, topLines } from '../print/top-view.js'
-import type { Session } from '../session.js'
+import {
+  sortByUsage,
+  type TopFrame,
+  type TopSortKey,
+  type TopSubject,
+  topLines,
+  topSortKeys,
+  topSubjects,
+} from '../print/top-view.js'
+import type { CliSession } from '../session.js'
 
 interface TopFlags {
   readonly service?: string
   readonly node?: string
-  readonly sort: Sort
+  readonly sort: TopSortKey
   readonly once?: boolean
 }
 
@@ -26,28 +34,28 @@ export function addTopCommand(program: Command, withSession: WithSession): void 
   addSharedOptions(
     program.command('top').description('show resource usage of nodes, services and tasks; updates live in a terminal'),
   )
-    .addArgument(new Argument('[what]', 'show only this table').choices(subjects))
+    .addArgument(new Argument('[what]', 'show only this table').choices(topSubjects))
     .option('--service <service>', 'show only this service and its tasks')
     .option('--node <node>', 'show only this node and its tasks')
-    .addOption(new Option('--sort <by>', 'column to sort by').choices(sorts).default('cpu'))
+    .addOption(new Option('--sort <by>', 'column to sort by').choices(topSortKeys).default('cpu'))
     .option('--once', 'print once instead of updating live')
     .addOption(allNamespacesOption())
     .action(withSession(top))
 }
 
-async function top(session: Session, what: Subject | undefined, flags: TopFlags): Promise<ExitCode> {
+async function top(session: CliSession, what: TopSubject | undefined, flags: TopFlags): Promise<ExitCode> {
   const { deps, output } = session
   const read = await readerOf(session, await session.cluster(), what, flags)
   const first = await read()
   const { format, quiet, showsNamespaces } = output.options
   if (format === 'table' && !quiet && !flags.once && deps.stdout.isTTY && deps.env.TERM !== 'dumb') {
-    const draw = (frame: Frame): void => {
+    const draw = (frame: TopFrame): void => {
       const lines = topLines(frame, { showsNamespaces, width: deps.stdout.columns || 80, height: (deps.stdout.rows || 24) - 1 })
       deps.stdout.write(home + lines.map((line) => `${eraseLine}${line}\n`).join('') + eraseBelow)
     }
     return await printStream(session, frames(session, first, read), draw)
   }
-  const items = subjects.flatMap((subject) => (first[subject] ?? []).map((item) => ({ kind: subject.slice(0, -1), ...item })))
+  const items = topSubjects.flatMap((subject) => (first[subject] ?? []).map((item) => ({ kind: subject.slice(0, -1), ...item })))
   if (format === 'jsonl') for (const item of items) output.line(item, '')
   else
     output.value(
@@ -59,7 +67,7 @@ async function top(session: Session, what: Subject | undefined, flags: TopFlags)
 }
 
 /** After a failed reading the old metrics are gone from the screen, so that they cannot pass for current ones. */
-async function* frames({ deps, signal }: Session, first: Frame, read: () => Promise<Frame>): AsyncGenerator<Frame> {
+async function* frames({ deps, signal }: CliSession, first: TopFrame, read: () => Promise<TopFrame>): AsyncGenerator<TopFrame> {
   for (let frame = first; !signal.aborted; ) {
     yield frame
     await pause(deps.clock, refreshMs, signal)
@@ -68,15 +76,15 @@ async function* frames({ deps, signal }: Session, first: Frame, read: () => Prom
   }
 }
 
-async function readerOf(session: Session, cluster: Cluster, what: Subject | undefined, flags: TopFlags) {
+async function readerOf(session: CliSession, cluster: Cluster, what: TopSubject | undefined, flags: TopFlags) {
   const service = flags.service === undefined ? undefined : (await cluster.services.get(flags.service, session.call)).id
   const node = flags.node === undefined ? undefined : (await cluster.nodes.get(flags.node, session.call)).id
   const filter = { ...(service && { service }), ...(node && { node }) }
   const isFiltered = (service ?? node) !== undefined
   /** A service's sums cover all nodes, and a node's all services. So a filter by one leaves out the table of the other. */
-  const shows = (subject: Subject, own: string | undefined): boolean =>
+  const shows = (subject: TopSubject, own: string | undefined): boolean =>
     what === undefined ? own !== undefined || !isFiltered : what === subject
-  return async (): Promise<Frame> => {
+  return async (): Promise<TopFrame> => {
     const { services, nodes, unreported, stale } = await cluster.usage.get(session.call)
     const isFew = services.reduce((sum, { tasks }) => sum + tasks, 0) <= unaskedTasksMax
     const showsTasks = what === undefined ? isFew || isFiltered : what === 'tasks'
@@ -84,9 +92,9 @@ async function readerOf(session: Session, cluster: Cluster, what: Subject | unde
     const only = <T extends { readonly id: string }>(items: readonly T[], id: string | undefined): readonly T[] =>
       items.filter((item) => id === undefined || item.id === id)
     return {
-      ...(shows('nodes', node) && { nodes: sorted(only(nodes, node), flags.sort) }),
-      ...(shows('services', service) && { services: sorted(only(services, service), flags.sort) }),
-      ...(tasks && { tasks: sorted(tasks.items, flags.sort) }),
+      ...(shows('nodes', node) && { nodes: sortByUsage(only(nodes, node), flags.sort) }),
+      ...(shows('services', service) && { services: sortByUsage(only(services, service), flags.sort) }),
+      ...(tasks && { tasks: sortByUsage(tasks.items, flags.sort) }),
       unreported: tasks?.unreported ?? unreported,
       stale,
     }

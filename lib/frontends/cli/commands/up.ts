@@ -4,7 +4,7 @@ import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import { debugLogger, logLine } from '../../../base/loggers.js'
-import { visible } from '../../../base/text/visible.js'
+import { escapeControls } from '../../../base/text/escape-controls.js'
 import { allNamespaces } from '../../../model/tenants/namespace.js'
 import { rootRejectionReason } from '../../../peer/directory/owner.js'
 import type { PeerOptions } from '../../../peer/options.js'
@@ -13,7 +13,7 @@ import type { CliDeps, CliSignal, PeerHandle } from '../deps.js'
 import { addEngineFlags, type EngineFlags, engineOptions, rememberEngine, warnIfNoEngine } from '../engine-flags.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { printFailure } from '../failure.js'
-import { count, duration, gathered, hostPort, listenAt, longDuration, memoryBytes, pair, pairOf } from '../flags.js'
+import { collectPairs, collectValues, count, duration, hostPort, listenAt, longDuration, memoryBytes, pairOf } from '../flags.js'
 import { journalLine, leaderLine } from '../journal.js'
 import { addKubernetesFlags, type KubernetesFlags, kubernetesOptions } from '../kubernetes-flags.js'
 import { deservesRestart, noRestartHelps } from '../restart.js'
@@ -79,7 +79,7 @@ export function addUpCommand(program: Command, deps: CliDeps, finish: (code: num
       count,
     )
     .option('--name <name>', 'unique node name (default: the host name with a random suffix)')
-    .option('--label <key=value>', 'set a node label; may be repeated', pair)
+    .option('--label <key=value>', 'set a node label; may be repeated', collectPairs)
     .option(
       '--generic-resource <kind=count|ids>',
       'advertise a resource that tasks can reserve, such as gpu=2 or gpu=ID,ID; may be repeated',
@@ -99,7 +99,7 @@ export function addUpCommand(program: Command, deps: CliDeps, finish: (code: num
     .option(
       '--trusted-proxy <range>',
       'trust forwarded headers and PROXY protocol from this address or CIDR range; may be repeated',
-      gathered,
+      collectValues,
     )
     .option('--acme-directory <url>', 'order TLS certificates from this ACME directory, accepting its terms of service')
     .option('--acme-email <address>', 'contact email for the ACME account')
@@ -194,7 +194,7 @@ async function up(deps: CliDeps, options: UpOptions): Promise<number> {
 async function keepJournal(deps: CliDeps, peer: PeerHandle, signal: AbortSignal): Promise<void> {
   const print = (line: string | undefined): void => {
     if (line !== undefined && !signal.aborted)
-      deps.stderr.write(`${new Date(deps.clock.wallMs()).toISOString()} ${visible(line)}\n`)
+      deps.stderr.write(`${new Date(deps.clock.wallMs()).toISOString()} ${escapeControls(line)}\n`)
   }
   peer.on('leader', ({ leader, term }) => print(leaderLine(leader && (peer.status().leaderName ?? leader), term)))
   try {
@@ -338,7 +338,7 @@ async function printReady(
   if (peer.monitoring)
     lines.push(`  monitor it:       http://${peer.monitoring.address}/metrics (also /livez, /readyz, /servingz)`)
   lines.push(`  check it:         skein status ${leavesKey ? `--dir ${dir}` : `--connect ${invite?.manager ?? 'JOIN-STRING'}`}`)
-  deps.stdout.write(`${lines.map(visible).join('\n')}\n`)
+  deps.stdout.write(`${lines.map(escapeControls).join('\n')}\n`)
 }
 
 async function joinStrings(
@@ -350,7 +350,7 @@ async function joinStrings(
     return { manager: await peer.invite('manager'), worker: await peer.invite('worker') }
   } catch (error) {
     // This manager restarted before the others. It keeps running, and the join strings can be requested later.
-    deps.stderr.write(`no join strings yet: ${visible(messageOf(error))}; later: ${later}\n`)
+    deps.stderr.write(`no join strings yet: ${escapeControls(messageOf(error))}; later: ${later}\n`)
     return undefined
   }
 }

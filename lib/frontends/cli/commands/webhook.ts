@@ -4,7 +4,7 @@ import { decodeText } from '../../../base/text/decode-text.js'
 import type { Webhook } from '../../../protocol/contract/insight/problems.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 
 export function addWebhookCommands(program: Command, withSession: WithSession): void {
   const webhook = program.command('webhook').description('manage the webhook that is notified when problems open and resolve')
@@ -17,7 +17,7 @@ export function addWebhookCommands(program: Command, withSession: WithSession): 
   add('rm', 'remove the webhook').action(withSession(remove))
 }
 
-async function set(session: Session, input: string, flags: { readonly secretStdin?: true }): Promise<ExitCode> {
+async function set(session: CliSession, input: string, flags: { readonly secretStdin?: true }): Promise<ExitCode> {
   const { deps } = session
   deps.setTitle('skein webhook set')
   const isRead = (input === '-' || flags.secretStdin) && !deps.isTyped
@@ -33,7 +33,7 @@ async function set(session: Session, input: string, flags: { readonly secretStdi
   return exitCodes.done
 }
 
-async function show(session: Session): Promise<ExitCode> {
+async function show(session: CliSession): Promise<ExitCode> {
   const webhook = await (await session.cluster()).webhook.get(session.call)
   session.output.value(webhook ?? {}, webhook === undefined ? 'no webhook is set' : linesOf(webhook), webhook?.url ?? [])
   return exitCodes.done
@@ -44,13 +44,13 @@ function linesOf({ url, isSigned, updatedAt, failure }: Webhook): readonly strin
   return [`url      ${url}`, `signed   ${isSigned ? 'yes' : 'no'}`, `set      ${updatedAt.toISOString()}`, ...failed]
 }
 
-async function test(session: Session): Promise<ExitCode> {
+async function test(session: CliSession): Promise<ExitCode> {
   await (await session.cluster()).webhook.test(session.call)
   session.output.value({ delivered: true }, 'the receiver accepted the test message', [])
   return exitCodes.done
 }
 
-async function remove(session: Session): Promise<ExitCode> {
+async function remove(session: CliSession): Promise<ExitCode> {
   await (await session.cluster()).webhook.remove(session.call)
   session.output.value({ removed: ['webhook'] }, 'the webhook is removed', [])
   return exitCodes.done

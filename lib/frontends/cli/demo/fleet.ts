@@ -6,12 +6,12 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { messageOf } from '../../../base/errors.js'
-import type { LinkOrder, PeerReport } from './link-order.js'
+import type { DemoPeerReport, LinkCommand } from './link-command.js'
+import { type LivenessReport, LivenessReports } from './liveness-reports.js'
 import { descendantsOf, isRunning, type ProcessId } from './processes.js'
-import { type Sighting, Sightings } from './sightings.js'
 
 /** The line that `skein up --invite --format json` prints when the peer is ready. */
-export interface Ready {
+export interface ReadyLine {
   readonly id: string
   readonly name: string
   readonly address: string
@@ -27,7 +27,7 @@ export interface DemoPeer {
   readonly role: 'manager' | 'worker'
   readonly dir: string
   process: ChildProcess | undefined
-  ready: Ready | undefined
+  ready: ReadyLine | undefined
 }
 
 const peerFile = fileURLToPath(new URL('./peer-process.js', import.meta.url))
@@ -39,11 +39,11 @@ const readyTimeoutMs = 30_000
  * Real peers as processes on loopback, in one temporary directory. A janitor process holds a pipe from this process. When the
  * pipe closes for any reason, the janitor kills the peers and removes the directory. Each peer's guardian kills its tasks.
  */
-export class Fleet implements AsyncDisposable {
+export class DemoFleet implements AsyncDisposable {
   readonly dir: string
   readonly peers: DemoPeer[] = []
   /** What the running peers' failure detectors believe. */
-  readonly sightings = new Sightings()
+  readonly livenessReports = new LivenessReports()
   /** Takes a line whenever a peer becomes suspect, dead or alive again. */
   onGossip: ((line: string) => void) | undefined
   /** When `kill` last ended a peer, by `performance.now()`. */
@@ -62,12 +62,12 @@ export class Fleet implements AsyncDisposable {
     this.#keep = keep === 'keep'
   }
 
-  static async open(keep: 'keep' | 'remove', program = peerFile): Promise<Fleet> {
+  static async open(keep: 'keep' | 'remove', program = peerFile): Promise<DemoFleet> {
     const dir = await mkdtemp(join(tmpdir(), 'skein-demo-'))
     const janitor = spawn(process.execPath, [janitorFile, dir, keep], { stdio: ['pipe', 'ignore', 'ignore'], detached: true })
     janitor.stdin?.on('error', () => undefined) // the janitor has already exited
     janitor.unref()
-    return new Fleet(dir, janitor, keep, program)
+    return new DemoFleet(dir, janitor, keep, program)
   }
 
   peer(name: string): DemoPeer {
@@ -83,17 +83,17 @@ export class Fleet implements AsyncDisposable {
   }
 
   /** Starts the peer and waits until it is ready. Without `joinString` it resumes from its directory or founds a cluster. */
-  async start(peer: DemoPeer, joinString?: string, flags: readonly string[] = []): Promise<Ready> {
+  async start(peer: DemoPeer, joinString?: string, flags: readonly string[] = []): Promise<ReadyLine> {
     const args = [this.#program, 'up', '--dir', peer.dir, '--name', peer.name, '--invite', '--format', 'json', ...flags]
     if (joinString !== undefined) args.push('--join', joinString)
     // A session of its own: Ctrl-C in the terminal reaches only the demo, which then stops the peers in order.
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], detached: true })
     peer.process = child
     this.#janitor.stdin?.write(`${child.pid}\n`)
-    child.on('message', (report: PeerReport) => {
+    child.on('message', (report: DemoPeerReport) => {
       if (report.type === 'sighting' && this.alive(peer)) this.#recordSighting(peer, report)
     })
-    child.once('exit', () => this.sightings.forget(peer.name))
+    child.once('exit', () => this.livenessReports.forget(peer.name))
     const output: string[] = []
     createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', (line) => {
       output.push(line)
@@ -104,9 +104,9 @@ export class Fleet implements AsyncDisposable {
     return ready
   }
 
-  #recordSighting(observer: DemoPeer, { node, state }: Sighting): void {
+  #recordSighting(observer: DemoPeer, { node, state }: LivenessReport): void {
     const member = this.peers.find(({ ready }) => ready?.id === node)
-    const line = member && this.sightings.record(observer.name, member.name, state)
+    const line = member && this.livenessReports.record(observer.name, member.name, state)
     if (line !== undefined) this.onGossip?.(line)
   }
 
@@ -133,7 +133,7 @@ export class Fleet implements AsyncDisposable {
   }
 
   /** Applies the order at both ends of each of the host's links. */
-  async #order(peer: DemoPeer, links: LinkOrder['links']): Promise<void> {
+  async #order(peer: DemoPeer, links: LinkCommand['links']): Promise<void> {
     const names = peer.ready === undefined ? [] : [peer.ready.id, peer.ready.address]
     const live = this.peers.filter((each) => this.alive(each))
     await Promise.all(live.map((each) => sendCommand(each, { links, names: each === peer ? [] : names })))
@@ -184,14 +184,14 @@ export class Fleet implements AsyncDisposable {
 }
 
 /** Sends the order and waits until the peer confirms it or exits. */
-async function sendCommand({ name, process: child }: DemoPeer, order: LinkOrder): Promise<void> {
+async function sendCommand({ name, process: child }: DemoPeer, order: LinkCommand): Promise<void> {
   if (child === undefined) throw new Error(`${name} does not run`)
-  const reports = on(child, 'message', { close: ['exit'] }) as AsyncIterable<[PeerReport]>
+  const reports = on(child, 'message', { close: ['exit'] }) as AsyncIterable<[DemoPeerReport]>
   child.send(order)
   for await (const [{ type }] of reports) if (type === 'done') return
 }
 
-async function firstLine(name: string, child: ChildProcess, output: readonly string[]): Promise<Ready> {
+async function firstLine(name: string, child: ChildProcess, output: readonly string[]): Promise<ReadyLine> {
   const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream })
   const giveUp = new AbortController()
   const timer = setTimeout(() => giveUp.abort(new Error(`not usable after ${readyTimeoutMs} ms`)), readyTimeoutMs)
@@ -201,7 +201,7 @@ async function firstLine(name: string, child: ChildProcess, output: readonly str
       throw new Error(`it exited with ${by ?? `code ${code}`}`)
     })
     exit.catch(() => undefined) // the loser of the race
-    const message = JSON.parse(await Promise.race([line, exit])) as Ready | { readonly error: { readonly message: string } }
+    const message = JSON.parse(await Promise.race([line, exit])) as ReadyLine | { readonly error: { readonly message: string } }
     if ('error' in message) throw new Error(message.error.message)
     return message
   } catch (cause) {

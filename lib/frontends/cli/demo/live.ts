@@ -2,12 +2,12 @@ import { messageOf } from '../../../base/errors.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import { type DemoPeer, Fleet } from './fleet.js'
+import type { DemoCluster } from './context.js'
+import { DemoFleet, type DemoPeer } from './fleet.js'
 import { rollOutBad, rollOutGood } from './rollouts.js'
 import { deployWeb, foundCluster } from './scenario.js'
-import { type DemoProcess, drawPicture, paint } from './screen.js'
-import type { DemoCluster } from './stage.js'
-import { describeCounts, Traffic } from './traffic.js'
+import { type DemoProcess, drawDemoFrame, paint } from './screen.js'
+import { DemoTraffic, describeCounts } from './traffic.js'
 
 const refreshMs = 250
 const requestTimeoutMs = 2_000
@@ -17,14 +17,14 @@ const service = 'demo_web'
 /** What is known of the cluster at this moment; `cluster` is there once it is founded. */
 interface Scene {
   cluster: DemoCluster | undefined
-  traffic?: Traffic
+  traffic?: DemoTraffic
   status: Status | undefined
   nodes: readonly Node[]
   tasks: readonly Task[]
 }
 
 interface Stage {
-  readonly fleet: Fleet
+  readonly fleet: DemoFleet
   readonly scene: Scene
   readonly ending: AbortController
   print(text: string): void
@@ -37,7 +37,7 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
   const end = (): void => ending.abort()
   // The demo owns its process: it is the command line, not a host application.
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(name, end)
-  const fleet = await Fleet.open(keep)
+  const fleet = await DemoFleet.open(keep)
   const interactive = out.isTTY === true && keyboard.isTTY === true
   const stage = setStage(out, fleet, ending, interactive)
   const { print, draw, scene } = stage
@@ -52,7 +52,7 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
     const founded = await beforeAbort(foundCluster(fleet, print), ending.signal)
     if (founded === undefined) return 130
     scene.cluster = founded.cluster
-    scene.traffic = await Traffic.open(fleet)
+    scene.traffic = await DemoTraffic.open(fleet)
     await deployWeb(founded.cluster, scene.traffic)
     print(`web created, 5 replicas, on ${scene.traffic.url}`)
     scene.traffic.start().catch((error: unknown) => print(messageOf(error)))
@@ -78,7 +78,7 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
   }
 }
 
-function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController, interactive: boolean): Stage {
+function setStage(out: NodeJS.WriteStream, fleet: DemoFleet, ending: AbortController, interactive: boolean): Stage {
   const startedMs = performance.now()
   const events: { readonly atMs: number; readonly text: string }[] = []
   const scene: Scene = { cluster: undefined, status: undefined, nodes: [], tasks: [] }
@@ -88,7 +88,7 @@ function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController
     const requests = traffic && `${traffic.url} · ${describeCounts(traffic.total)}`
     const processes = fleet.peers.map((peer) => processOf(fleet, peer))
     const size = { width: out.columns ?? 100, height: out.rows ?? 30 }
-    out.write(paint(drawPicture({ status, processes, nodes, tasks, events, requests, nowMs: Date.now(), ...size })))
+    out.write(paint(drawDemoFrame({ status, processes, nodes, tasks, events, requests, nowMs: Date.now(), ...size })))
   }
   const print = (text: string): void => {
     // Stopping the peers fails the calls in progress, which is no news to someone who has quit.
@@ -102,10 +102,10 @@ function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController
   return { fleet, scene, ending, print, draw }
 }
 
-function processOf(fleet: Fleet, peer: DemoPeer): DemoProcess {
+function processOf(fleet: DemoFleet, peer: DemoPeer): DemoProcess {
   const { name, role, ready } = peer
   const pid = peer.process?.pid
-  const gossip = fleet.sightings.of(name)
+  const gossip = fleet.livenessReports.of(name)
   // A peer reports only changes, so the members that it knew when it started count as alive.
   if (pid !== undefined && fleet.alive(peer))
     return { name, role, gossip: gossip ?? (ready && 'alive'), lifecycle: { state: 'running', pid } }

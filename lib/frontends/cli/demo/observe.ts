@@ -4,14 +4,14 @@ import { messageOf } from '../../../base/errors.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import type { DemoPeer, Fleet } from './fleet.js'
+import type { DemoFleet, DemoPeer } from './fleet.js'
 
 /** Polling period while waiting; every wait has a bound of its own. */
 const pollMs = 25
 const waitMs = 30_000
 
 /** A URL that lists all managers except `without`, so that the client survives the loss of any manager. */
-export function clientUrl(fleet: Fleet, without?: DemoPeer): string {
+export function clientUrl(fleet: DemoFleet, without?: DemoPeer): string {
   const managers = fleet.peers.filter(({ role, ready }) => role === 'manager' && ready !== undefined)
   const token = /^skein:\/\/([^@]+)@/.exec(managers[0]?.ready?.invite?.manager ?? '')?.[1]
   return `skein://${token}@${managers
@@ -20,23 +20,23 @@ export function clientUrl(fleet: Fleet, without?: DemoPeer): string {
     .join(',')}`
 }
 
-export function clientUrlOf(peer: DemoPeer, fleet: Fleet): string {
+export function clientUrlOf(peer: DemoPeer, fleet: DemoFleet): string {
   return clientUrl(fleet).replace(/@.*$/, `@${peer.ready?.address}`)
 }
 
-export async function leaderOf(cluster: Cluster, fleet: Fleet): Promise<DemoPeer> {
+export async function leaderOf(cluster: Cluster, fleet: DemoFleet): Promise<DemoPeer> {
   let leader: Node | undefined
-  await until('a leader', async () => {
+  await pollUntil('a leader', async () => {
     leader = (await cluster.nodes.list()).items.find((node) => node.leader)
     return leader !== undefined
   })
   return fleet.peer(leader?.name ?? '')
 }
 
-/** Waits until exactly `count` tasks run on live peers, each in its own slot and with the desired state `running`. */
-export async function running(cluster: Cluster, fleet: Fleet, count: number): Promise<readonly Task[]> {
+/** Waits until exactly `count` tasks run on live peers, each in its own slot and with the desired state `waitForRunning`. */
+export async function waitForRunning(cluster: Cluster, fleet: DemoFleet, count: number): Promise<readonly Task[]> {
   let tasks: readonly Task[] = []
-  await until(`${count} of ${count} running on live nodes`, async () => {
+  await pollUntil(`${count} of ${count} running on live nodes`, async () => {
     const { items } = await cluster.tasks.list({ service: 'demo_web' })
     const live = new Set(fleet.peers.filter((peer) => fleet.alive(peer)).map(({ name }) => name))
     tasks = items.filter((task) => task.observed === 'running' && live.has(task.nodeName ?? ''))
@@ -52,7 +52,7 @@ export async function checkAllRespond(cluster: Cluster): Promise<string | undefi
   const tasks = items.filter((task) => task.observed === 'running' && task.desired === 'running' && !task.away)
   const responses = await Promise.all(
     tasks.map(async (task) => {
-      const url = await until(`${task.name} says where it listens`, () => addressOf(cluster, task))
+      const url = await pollUntil(`${task.name} says where it listens`, () => addressOf(cluster, task))
       const { task: taskId } = JSON.parse(await fetchText(url)) as { task: string }
       return taskId === task.id ? undefined : `${task.id} answered as ${taskId}`
     }),
@@ -82,7 +82,7 @@ export function fetchText(url: string): Promise<string> {
 }
 
 /** Asks again until the response is truthy. @throws when it stays falsy for 30 s, with the last error if there was one */
-export async function until<T>(what: string, check: () => Promise<T>): Promise<NonNullable<T>> {
+export async function pollUntil<T>(what: string, check: () => Promise<T>): Promise<NonNullable<T>> {
   const endMs = performance.now() + waitMs
   for (;;) {
     let last: unknown
@@ -98,6 +98,6 @@ export async function until<T>(what: string, check: () => Promise<T>): Promise<N
   }
 }
 
-export function since(fromMs: number): number {
+export function msSince(fromMs: number): number {
   return Math.round(performance.now() - fromMs)
 }

@@ -8,7 +8,7 @@ import type { PeerOptions } from '../../../peer/options.js'
 import { createPeerOver } from '../../../peer/peer.js'
 import { runCli } from '../run.js'
 import { exitWith, systemCliDeps } from '../system.js'
-import type { LinkOrder, PeerReport } from './link-order.js'
+import type { DemoPeerReport, LinkCommand } from './link-command.js'
 
 const faults = new LinkFaults()
 const network = {
@@ -17,7 +17,7 @@ const network = {
   triage: faults.trying(tcpTriage(systemClock), systemClock),
 }
 
-process.on('message', ({ links, names }: LinkOrder) => {
+process.on('message', ({ links, names }: LinkCommand) => {
   for (const name of names.length === 0 ? [everybody] : names) {
     if (links === 'silent') faults.set(name, 'silent')
     else faults.heal(name)
@@ -25,7 +25,7 @@ process.on('message', ({ links, names }: LinkOrder) => {
   sendToParent({ type: 'done' })
 })
 
-function sendToParent(report: PeerReport): void {
+function sendToParent(report: DemoPeerReport): void {
   // The callback takes the error of a channel that has closed.
   process.send?.(report, () => undefined)
 }

@@ -2,8 +2,8 @@
 
 import { isSkeinError } from '../../../base/errors.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import { checkAllRespond, running, since } from './observe.js'
-import type { Stage } from './stage.js'
+import type { DemoContext } from './context.js'
+import { checkAllRespond, msSince, waitForRunning } from './observe.js'
 
 const service = 'demo_web'
 /** Each task gets a free port, so two tasks of a slot may overlap. A short monitoring keeps the demo brisk. */
@@ -42,19 +42,19 @@ export async function rollOutBad(cluster: Cluster): Promise<{ readonly reason: s
   throw new Error('the bad release was not rolled back')
 }
 
-export async function playRollouts({ fleet, cluster, ms, check }: Stage, replicas: number): Promise<void> {
-  const runningIds = async (): Promise<readonly string[]> => (await running(cluster, fleet, replicas)).map(({ id }) => id)
+export async function playRollouts({ fleet, cluster, ms, check }: DemoContext, replicas: number): Promise<void> {
+  const runningIds = async (): Promise<readonly string[]> => (await waitForRunning(cluster, fleet, replicas)).map(({ id }) => id)
   await check('a rolling update replaces every task', async () => {
     const [before, fromMs] = [await runningIds(), performance.now()]
     await rollOutGood(cluster)
-    ms.updated = since(fromMs)
+    ms.updated = msSince(fromMs)
     const left = (await runningIds()).find((id) => before.includes(id))
     return left === undefined ? await checkAllRespond(cluster) : `${left} was not replaced`
   })
   await check('a bad update rolls back and stops no task', async () => {
     const [before, fromMs] = [await runningIds(), performance.now()]
     const { lines } = await rollOutBad(cluster)
-    ms.rolledBack = since(fromMs)
+    ms.rolledBack = msSince(fromMs)
     if (!lines.includes(crashMessage)) return 'the last lines of the failed task are missing'
     return (await runningIds()).join() === before.join() ? await checkAllRespond(cluster) : 'a good task was replaced'
   })

@@ -4,21 +4,21 @@ import { connect } from '../../../peer/client/connect.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { packageFile } from '../package-files.js'
 import { playAutoscaling } from './autoscaling.js'
-import { Fleet } from './fleet.js'
-import { checkAllRespond, clientUrl, clientUrlOf, leaderOf, running, since, until } from './observe.js'
+import type { DemoCluster, DemoContext, DemoTimes } from './context.js'
+import { DemoFleet } from './fleet.js'
+import { checkAllRespond, clientUrl, clientUrlOf, leaderOf, msSince, pollUntil, waitForRunning } from './observe.js'
 import { playRollouts } from './rollouts.js'
 import { playSilences } from './silences.js'
-import type { DemoCluster, DemoTimes, Stage } from './stage.js'
-import { describeCounts, type RequestCounts, Traffic } from './traffic.js'
+import { DemoTraffic, describeCounts, type RequestCounts } from './traffic.js'
 
-export interface Check {
+export interface DemoCheck {
   readonly name: string
   readonly ok: boolean
   readonly why: string
 }
 
 export interface DemoResult {
-  readonly checks: readonly Check[]
+  readonly checks: readonly DemoCheck[]
   readonly ms: DemoTimes
   readonly requests: RequestCounts
 }
@@ -32,7 +32,7 @@ export class CheckFailed extends Error {
 
 /** Starts 3 managers and 2 workers; resolves when all five nodes are ready and three of them vote. */
 export async function foundCluster(
-  fleet: Fleet,
+  fleet: DemoFleet,
   print: (text: string) => void,
 ): Promise<{ cluster: DemoCluster; leaderMs: number }> {
   const first = fleet.add('m1', 'manager')
@@ -43,7 +43,7 @@ export async function foundCluster(
   print('m1 bootstrapped the cluster and leads')
   await Promise.all(others.map((peer) => fleet.start(peer, invite[peer.role])))
   const cluster = await connect(clientUrl(fleet))
-  await until('five nodes ready, three of them voters', async () => {
+  await pollUntil('five nodes ready, three of them voters', async () => {
     const { items } = await cluster.nodes.list()
     const voters = items.filter(({ raft }) => raft === 'voter' || raft === 'leader')
     return items.length === 5 && items.every(({ state }) => state === 'ready') && voters.length === 3
@@ -52,7 +52,7 @@ export async function foundCluster(
   return { cluster, leaderMs }
 }
 
-export async function deployWeb(cluster: Cluster, { port }: Traffic): Promise<void> {
+export async function deployWeb(cluster: Cluster, { port }: DemoTraffic): Promise<void> {
   const { services } = await loadStack(stackFile, { stack: 'demo' })
   for (const spec of services) await cluster.services.create({ ...spec, ports: [port] })
 }
@@ -63,14 +63,14 @@ export async function playDemoScenario(
   keep: 'keep' | 'remove',
   signal: AbortSignal = new AbortController().signal,
 ): Promise<DemoResult> {
-  const checks: Check[] = []
+  const checks: DemoCheck[] = []
   const ms: DemoTimes = {}
   const interrupted = new Promise<never>((_resolve, reject) => {
     signal.addEventListener('abort', () => reject(signal.reason), { once: true })
   })
   interrupted.catch(() => undefined) // an abort between two checks is seen by the next check
-  const fleet = await Fleet.open(keep)
-  const traffic = await Traffic.open(fleet)
+  const fleet = await DemoFleet.open(keep)
+  const traffic = await DemoTraffic.open(fleet)
   const check = async (name: string, claim: () => Promise<string | undefined>): Promise<void> => {
     let reason: string | undefined
     try {
@@ -115,13 +115,13 @@ export async function playDemoScenario(
 }
 
 async function playOn(
-  { fleet, cluster, ms, startedMs, check }: Stage & { readonly startedMs: number },
-  traffic: Traffic,
+  { fleet, cluster, ms, startedMs, check }: DemoContext & { readonly startedMs: number },
+  traffic: DemoTraffic,
 ): Promise<void> {
   await check('5 of 5 are running and each responds over HTTP', async () => {
     await deployWeb(cluster, traffic)
-    await running(cluster, fleet, 5)
-    ms.allRunning = since(startedMs)
+    await waitForRunning(cluster, fleet, 5)
+    ms.allRunning = msSince(startedMs)
     return await checkAllRespond(cluster)
   })
   await check(`they share the published port ${traffic.url}`, () => traffic.start().then(() => undefined))
@@ -139,15 +139,15 @@ async function playOn(
     await fleet.kill(oldLeader)
     killedMs = performance.now()
     await write('after-the-kill')
-    ms.newLeaderAfterKill = since(killedMs)
+    ms.newLeaderAfterKill = msSince(killedMs)
     const leader = await leaderOf(cluster, fleet)
     const { term } = await cluster.clusterStatus()
     if (leader === oldLeader) return `${leader.name} is dead and still said to lead`
     return term > oldTerm ? undefined : `the term did not rise: ${oldTerm} → ${term}`
   })
   await check('5 of 5 run on live nodes again', async () => {
-    await running(cluster, fleet, 5)
-    ms.healedAfterLeaderKill = since(killedMs)
+    await waitForRunning(cluster, fleet, 5)
+    ms.healedAfterLeaderKill = msSince(killedMs)
     return await checkAllRespond(cluster)
   })
   await check('the killed manager comes back from its directory and catches up', async () => {
@@ -156,13 +156,13 @@ async function playOn(
     const own = await connect(clientUrlOf(oldLeader, fleet))
     try {
       const { commitIndex } = await cluster.clusterStatus()
-      await until(`${oldLeader.name} has applied ${commitIndex}`, async () => {
+      await pollUntil(`${oldLeader.name} has applied ${commitIndex}`, async () => {
         const status = await own.clusterStatus()
         const { items } = await cluster.nodes.list()
         const node = items.find((each) => each.id === id)
         return status.appliedIndex >= commitIndex && node?.state === 'ready' && node.raft === 'voter'
       })
-      ms.rejoined = since(backMs)
+      ms.rejoined = msSince(backMs)
       for (const [key, value] of acknowledged) {
         const found = await own.kv.get(key, { stale: true })
         if (found === undefined || Buffer.from(found.value).toString() !== value)
@@ -177,26 +177,26 @@ async function playOn(
   await check('5 of 5 run on live nodes after a worker was killed', async () => {
     await fleet.kill(fleet.peer('w1'))
     const workerKilledMs = performance.now()
-    await running(cluster, fleet, 5)
-    ms.healedAfterWorkerKill = since(workerKilledMs)
+    await waitForRunning(cluster, fleet, 5)
+    ms.healedAfterWorkerKill = msSince(workerKilledMs)
     return await checkAllRespond(cluster)
   })
   await check('gossip has declared the killed worker dead', async () => {
-    await until('a peer declares w1 dead', async () => fleet.sightings.of('w1') === 'dead')
+    await pollUntil('a peer declares w1 dead', async () => fleet.livenessReports.of('w1') === 'dead')
     return undefined
   })
   await check('scaled to 8', async () => {
     const fromMs = performance.now()
     await cluster.services.scale('demo_web', 8)
-    await running(cluster, fleet, 8)
-    ms.scaledUp = since(fromMs)
+    await waitForRunning(cluster, fleet, 8)
+    ms.scaledUp = msSince(fromMs)
     return await checkAllRespond(cluster)
   })
   await check('scaled back to 3', async () => {
     const fromMs = performance.now()
     await cluster.services.scale('demo_web', 3)
-    await running(cluster, fleet, 3)
-    ms.scaledDown = since(fromMs)
+    await waitForRunning(cluster, fleet, 3)
+    ms.scaledDown = msSince(fromMs)
     return await checkAllRespond(cluster)
   })
   await playRollouts({ fleet, cluster, ms, check }, 3)

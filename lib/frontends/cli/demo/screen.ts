@@ -3,7 +3,7 @@ import pc from 'picocolors'
 import { isTerminal } from '../../../model/tasks/task.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import type { Liveness } from './sightings.js'
+import type { Liveness } from './liveness-reports.js'
 
 /** One process of the demo at this moment. */
 export interface DemoProcess {
@@ -18,7 +18,7 @@ export interface DemoProcess {
 }
 
 /** One moment of the demo, as people see it. */
-export interface Picture {
+export interface DemoFrame {
   /** undefined until the cluster is founded. */
   readonly status:
     | { readonly cluster: string; readonly term: number; readonly stale: boolean; readonly quorum: Quorum }
@@ -48,22 +48,22 @@ const eventsMax = 8
 const eventsLeast = 2
 
 /** The two tables side by side, the last events and the keys; plain text, one string per line. */
-export function drawPicture(picture: Picture): readonly string[] {
-  const { width, height } = picture
-  const nodes = nodeLines(picture)
+export function drawDemoFrame(frame: DemoFrame): readonly string[] {
+  const { width, height } = frame
+  const nodes = nodeLines(frame)
   // The headline, the requests, the keys and two blank lines always show. The task table shrinks first, down to the node table's height.
   const rowsMax = Math.max(0, height - 5)
-  const tasks = clip(taskLines(picture), Math.max(nodes.length, rowsMax - eventsLeast))
+  const tasks = clip(taskLines(frame), Math.max(nodes.length, rowsMax - eventsLeast))
   const left = Math.max(...nodes.map((line) => line.length)) + 4
   const both = Array.from({ length: Math.max(nodes.length, tasks.length) }, (_, at) =>
     `${(nodes[at] ?? '').padEnd(left)}${tasks[at] ?? ''}`.trimEnd(),
   )
   const eventCount = Math.min(eventsMax, Math.max(0, rowsMax - both.length))
-  const events = picture.events
-    .slice(picture.events.length - Math.min(eventCount, picture.events.length))
+  const events = frame.events
+    .slice(frame.events.length - Math.min(eventCount, frame.events.length))
     .map(({ atMs, text }) => ` ${(atMs / 1_000).toFixed(1).padStart(5)}s  ${text}`)
   const foot = keys.length < width ? keys : keysShort
-  const lines = [headline(picture), picture.requests ?? '', ...both, '', ...events, '', ` ${foot}`]
+  const lines = [headline(frame), frame.requests ?? '', ...both, '', ...events, '', ` ${foot}`]
   return lines.slice(0, height).map((line) => line.slice(0, width))
 }
 
@@ -80,7 +80,7 @@ export function paint(lines: readonly string[]): string {
   return `\u001b[H${coloured.map((line) => `${line}\u001b[K`).join('\n')}\u001b[J`
 }
 
-function headline({ status, processes }: Picture): string {
+function headline({ status, processes }: DemoFrame): string {
   const managers = processes.filter(({ role }) => role === 'manager').length
   const cluster = status === undefined ? 'bootstrapping a cluster' : `cluster ${status.cluster.slice(0, 4)}…`
   const head = `skein demo · ${cluster} · ${managers} managers, ${processes.length - managers} workers`
@@ -88,7 +88,7 @@ function headline({ status, processes }: Picture): string {
   return `${head} · no leader: ${status.quorum.reachable} of ${status.quorum.voters} managers`
 }
 
-function nodeLines({ processes, nodes, status, width }: Picture): readonly string[] {
+function nodeLines({ processes, nodes, status, width }: DemoFrame): readonly string[] {
   const rows = processes.map(({ name, role, gossip, lifecycle }) => {
     const node = nodes.find((each) => each.name === name)
     const raft = node === undefined || lifecycle.state !== 'running' ? '–' : node.leader ? `★ leader t${status?.term}` : node.raft
@@ -106,7 +106,7 @@ function nodeLines({ processes, nodes, status, width }: Picture): readonly strin
   return columns([head, ...rows].map((row) => row.filter((_, at) => width >= roleWidthMin || head[at] !== 'ROLE')))
 }
 
-function taskLines({ tasks, processes, nowMs }: Picture): readonly string[] {
+function taskLines({ tasks, processes, nowMs }: DemoFrame): readonly string[] {
   // A task dies with its peer. The record says so only later, and never while there is no quorum.
   const isLost = ({ nodeName, observed }: Task): boolean =>
     !isTerminal(observed) && processes.some(({ name, lifecycle }) => name === nodeName && lifecycle.state === 'dead')

@@ -1,8 +1,8 @@
 /** The demo's network partitions: a node that is briefly cut off keeps its tasks, and no task starts twice. */
 import { connect } from '../../../peer/client/connect.js'
-import type { DemoPeer, Fleet } from './fleet.js'
-import { addressOf, clientUrl, clientUrlOf, fetchText, leaderOf, running, since, until } from './observe.js'
-import type { DemoCluster, Stage } from './stage.js'
+import type { DemoCluster, DemoContext } from './context.js'
+import type { DemoFleet, DemoPeer } from './fleet.js'
+import { addressOf, clientUrl, clientUrlOf, fetchText, leaderOf, msSince, pollUntil, waitForRunning } from './observe.js'
 
 /** How long a host is cut off: enough for an election, less than a node may be silent before its tasks move. */
 const silenceMs = 4_000
@@ -11,7 +11,7 @@ const settleMs = 1_500
 const pollMs = 200
 
 /** Cuts off the leader, then a worker, and heals each partition. All tasks must keep running. */
-export async function playSilences({ fleet, cluster, ms, check }: Stage): Promise<void> {
+export async function playSilences({ fleet, cluster, ms, check }: DemoContext): Promise<void> {
   const leader = await leaderOf(cluster, fleet)
   const others = await connect(clientUrl(fleet, leader))
   try {
@@ -25,7 +25,7 @@ export async function playSilences({ fleet, cluster, ms, check }: Stage): Promis
           const polling = before.pollUntil(fromMs + silenceMs)
           polling.catch(() => undefined) // awaited below, unless an earlier step throws
           await others.kv.put('behind-its-back', 'written')
-          ms.newLeaderAfterSilence = since(fromMs)
+          ms.newLeaderAfterSilence = msSince(fromMs)
           const next = await leaderOf(others, fleet)
           const reason = await polling
           return next === leader ? `${leader.name} is cut off and still said to lead` : reason
@@ -38,7 +38,7 @@ export async function playSilences({ fleet, cluster, ms, check }: Stage): Promis
       const fromMs = performance.now()
       await follows(fleet, leader)
       await allReady(others)
-      ms.settledAfterManagerHealed = since(fromMs)
+      ms.settledAfterManagerHealed = msSince(fromMs)
       return await before.untouched(others, fleet)
     })
   } finally {
@@ -47,7 +47,7 @@ export async function playSilences({ fleet, cluster, ms, check }: Stage): Promis
   await silenceWorker({ fleet, cluster, ms, check })
 }
 
-async function silenceWorker({ fleet, cluster, ms, check }: Stage): Promise<void> {
+async function silenceWorker({ fleet, cluster, ms, check }: DemoContext): Promise<void> {
   const before = await Replicas.now(cluster)
   const worker = fleet.peers.find(({ name, role }) => role === 'worker' && before.nodes.has(name))
   if (worker === undefined) throw new Error('no worker has a replica')
@@ -63,7 +63,7 @@ async function silenceWorker({ fleet, cluster, ms, check }: Stage): Promise<void
   await check(`${worker.name} is back, and nothing was moved or restarted`, async () => {
     const fromMs = performance.now()
     await allReady(cluster)
-    ms.settledAfterWorkerHealed = since(fromMs)
+    ms.settledAfterWorkerHealed = msSince(fromMs)
     return await before.untouched(cluster, fleet)
   })
 }
@@ -85,7 +85,8 @@ class Replicas {
     const { items } = await cluster.tasks.list({ service: 'demo_web' })
     const urls = new Map<string, string>()
     const live = items.filter(({ observed, desired }) => observed === 'running' && desired === 'running')
-    for (const task of live) urls.set(task.id, await until(`${task.name} says where it listens`, () => addressOf(cluster, task)))
+    for (const task of live)
+      urls.set(task.id, await pollUntil(`${task.name} says where it listens`, () => addressOf(cluster, task)))
     return new Replicas(attemptsOf(items), urls, new Set(live.map(({ nodeName }) => nodeName ?? '')))
   }
 
@@ -102,9 +103,9 @@ class Replicas {
   }
 
   /** Waits `settleMs`, then describes the tasks restarted, moved or stopped since the snapshot. Undefined if there are none. */
-  async untouched(cluster: DemoCluster, fleet: Fleet): Promise<string | undefined> {
+  async untouched(cluster: DemoCluster, fleet: DemoFleet): Promise<string | undefined> {
     const gone = await this.pollUntil(performance.now() + settleMs)
-    const tasks = await running(cluster, fleet, this.#urls.size)
+    const tasks = await waitForRunning(cluster, fleet, this.#urls.size)
     const moved = tasks.filter(({ id }) => !this.#urls.has(id)).map(({ name, nodeName }) => `${name} runs anew on ${nodeName}`)
     const attempts = attemptsOf((await cluster.tasks.list({ service: 'demo_web' })).items)
     const extra = attempts.filter((id) => !this.#attempts.includes(id)).map((id) => `attempt ${id} was needless`)
@@ -117,15 +118,15 @@ function attemptsOf(tasks: readonly { readonly id: string }[]): readonly string[
 }
 
 /** Waits until the manager itself knows what was written while it was cut off. */
-async function follows(fleet: Fleet, manager: DemoPeer): Promise<void> {
+async function follows(fleet: DemoFleet, manager: DemoPeer): Promise<void> {
   const own = await connect(clientUrlOf(manager, fleet))
   try {
-    await until(`${manager.name} follows`, async () => (await own.kv.get('behind-its-back', { stale: true })) !== undefined)
+    await pollUntil(`${manager.name} follows`, async () => (await own.kv.get('behind-its-back', { stale: true })) !== undefined)
   } finally {
     await own[Symbol.asyncDispose]()
   }
 }
 
 async function allReady(cluster: DemoCluster): Promise<void> {
-  await until('all nodes ready', async () => (await cluster.nodes.list()).items.every(({ state }) => state === 'ready'))
+  await pollUntil('all nodes ready', async () => (await cluster.nodes.list()).items.every(({ state }) => state === 'ready'))
 }

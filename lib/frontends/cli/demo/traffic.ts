@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { messageOf } from '../../../base/errors.js'
 import type { Port } from '../../../model/traffic/port.js'
-import type { Fleet } from './fleet.js'
-import { fetchText, until } from './observe.js'
+import type { DemoFleet } from './fleet.js'
+import { fetchText, pollUntil } from './observe.js'
 
 export interface RequestCounts {
   sent: number
@@ -16,11 +16,11 @@ const periodMs = 25
 /** The tasks and the proxy of a killed peer end a moment after it, and may accept a request until then. */
 const dyingMs = 1_000
 
-export class Traffic {
+export class DemoTraffic {
   readonly total: RequestCounts = { sent: 0, failed: 0 }
   readonly port: Port
   readonly url: string
-  readonly #fleet: Fleet
+  readonly #fleet: DemoFleet
   readonly #pending = new Set<Promise<void>>()
   #counted: RequestCounts = { sent: 0, failed: 0 }
   /** The first failure that no kill explains. */
@@ -28,19 +28,19 @@ export class Traffic {
   #timer: NodeJS.Timeout | undefined
   #isStopped = false
 
-  private constructor(fleet: Fleet, published: number) {
+  private constructor(fleet: DemoFleet, published: number) {
     this.#fleet = fleet
     this.port = { published, address: host }
     this.url = `http://${host}:${published}/`
   }
 
-  static async open(fleet: Fleet): Promise<Traffic> {
-    return new Traffic(fleet, await freePort())
+  static async open(fleet: DemoFleet): Promise<DemoTraffic> {
+    return new DemoTraffic(fleet, await freePort())
   }
 
   /** Begins after the service has responded for the first time. */
   async start(): Promise<void> {
-    await until(`${this.url} answers`, async () => this.#isStopped || (await fetchText(this.url)))
+    await pollUntil(`${this.url} answers`, async () => this.#isStopped || (await fetchText(this.url)))
     if (this.#isStopped) return
     this.#timer = setInterval(() => {
       const request = this.#request().finally(() => this.#pending.delete(request))

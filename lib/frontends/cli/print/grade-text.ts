@@ -1,6 +1,6 @@
 import { commandText } from '../../../base/text/command-text.js'
 import type { Seeds, StageResult, StoryStep } from '../../../lab/grader/report.js'
-import type { Lines } from './output.js'
+import type { OutputLines } from './output.js'
 
 interface Context {
   readonly file: string
@@ -11,7 +11,7 @@ interface Context {
 
 const indent = ' '.repeat(8)
 
-export function stageLines({ stage, failure, trace }: StageResult, { file, seeds, isFirstFailure }: Context): Lines {
+export function stageLines({ stage, failure, trace }: StageResult, { file, seeds, isFirstFailure }: Context): OutputLines {
   const name = stage.padEnd(12)
   if (failure === null) {
     const text = `${name} passed ${seeds.count === 1 ? `seed ${seeds.from}` : `${seeds.count} seeds`}`

@@ -1,6 +1,6 @@
 /** Prints task logs. A pipe receives the exact bytes. A terminal receives no control sequences except colours. */
 
-import { visible } from '../../../base/text/visible.js'
+import { escapeControls } from '../../../base/text/escape-controls.js'
 import type { LogLine } from '../../../protocol/contract/insight/logs.js'
 import type { CliDeps, TextSink } from '../deps.js'
 import { hasColours } from './print.js'
@@ -57,7 +57,7 @@ function writeEach(sink: TextSink, parts: readonly (string | Uint8Array)[]): voi
 export function forTerminal(line: string, colours: boolean): string {
   const text = line.endsWith('\r') ? line.slice(0, -1) : line // Windows line endings
   const styles = text.match(style) ?? []
-  const parts = text.split(style).map(visible)
+  const parts = text.split(style).map(escapeControls)
   if (!colours || styles.length === 0) return parts.join('')
   return `${parts.map((part, index) => `${part}${styles[index] ?? ''}`).join('')}${plainStyle}`
 }

@@ -1,8 +1,8 @@
 /** Prints a list of any length as its items arrive, without holding the whole list in memory. */
 import { abortable } from '../../../base/async/abort.js'
-import { visible } from '../../../base/text/visible.js'
+import { escapeControls } from '../../../base/text/escape-controls.js'
 import { FailureInJson, jsonFailure } from '../failure.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 import { type Column, TableRows } from './print.js'
 
 /**
@@ -27,7 +27,7 @@ interface Writer<Item> {
 
 /** @throws {FailureInJson} when reading the items fails after some of them were printed as JSON; else what reading them throws */
 export async function printLongList<Item extends { readonly version: number }>(
-  { output, signal }: Session,
+  { output, signal }: CliSession,
   items: AsyncIterable<Item>,
   { columns, idOf, jsonOf }: LongList<Item>,
 ): Promise<void> {
@@ -38,7 +38,7 @@ export async function printLongList<Item extends { readonly version: number }>(
     (format === 'jsonl'
       ? new Lines<Item>((item) => JSON.stringify(jsonOf(item)))
       : quiet
-        ? new Lines<Item>((item) => visible(idOf(item)))
+        ? new Lines<Item>((item) => escapeControls(idOf(item)))
         : new TableRows(columns, { width: output.tableWidth, paint: output.paint }))
   try {
     for await (const item of items) {

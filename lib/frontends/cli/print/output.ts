@@ -1,14 +1,14 @@
 import { isUtf8 } from 'node:buffer'
-import { visible, visibleJson } from '../../../base/text/visible.js'
+import { escapeControls, visibleJson } from '../../../base/text/escape-controls.js'
 import { type InNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../../model/tenants/namespace-flag.js'
 import type { CliDeps } from '../deps.js'
-import { type Column, type Paint, paintFor, type Tone, table } from './print.js'
+import { type Column, type Paint, paintFor, type TextTone, table } from './print.js'
 
-export type Format = 'table' | 'json' | 'jsonl'
+export type OutputFormat = 'table' | 'json' | 'jsonl'
 
 export interface OutputOptions {
-  readonly format: Format
+  readonly format: OutputFormat
   /** Only ids, in the table format. */
   readonly quiet: boolean
   readonly wide: boolean
@@ -19,10 +19,10 @@ export interface OutputOptions {
 }
 
 /** A line may begin with a coloured sign. */
-type Line = string | { readonly sign: string; readonly tone: Tone; readonly text: string }
+type Line = string | { readonly sign: string; readonly tone: TextTone; readonly text: string }
 
 /** One line, or a list of lines. A line feed within a line is shown as `^J`, because it can only come from a user's text. */
-export type Lines = Line | readonly Line[]
+export type OutputLines = Line | readonly Line[]
 
 /**
  * Data goes to stdout and messages go to stderr. With `json`, stdout holds exactly one JSON value. Control characters are shown
@@ -40,7 +40,7 @@ export class Output {
   }
 
   /** Prints a message for the user on stderr. */
-  print(text: Lines): void {
+  print(text: OutputLines): void {
     this.#deps.stderr.write(withNamespaceFlag(this.#format(text), this.options.hintNamespace))
   }
 
@@ -71,13 +71,13 @@ export class Output {
   }
 
   /** One response: `text` in the table format, `id` alone when quiet. */
-  value(value: object, text: Lines, id: Lines): void {
+  value(value: object, text: OutputLines, id: OutputLines): void {
     if (this.options.format !== 'table') this.#json(value)
     else this.#text(this.#format(this.options.quiet ? id : text))
   }
 
   /** Prints one item of a stream, such as a log line or an event. */
-  line(value: object, text: Lines): void {
+  line(value: object, text: OutputLines): void {
     if (this.options.format !== 'table') this.#json(value)
     else this.#text(this.#format(text))
   }
@@ -106,16 +106,16 @@ export class Output {
   /** A pipe receives the exact bytes. A terminal receives their lines as text. */
   bytes(bytes: Uint8Array): void {
     const { stdout } = this.#deps
-    stdout.write(stdout.isTTY ? new TextDecoder().decode(bytes).split(/\r?\n/).map(visible).join('\n') : bytes)
+    stdout.write(stdout.isTTY ? new TextDecoder().decode(bytes).split(/\r?\n/).map(escapeControls).join('\n') : bytes)
   }
 
   printStale(): void {
     this.print('(stale: this manager has no quorum)')
   }
 
-  #format(text: Lines): string {
+  #format(text: OutputLines): string {
     const show = (line: Line): string =>
-      typeof line === 'string' ? visible(line) : `${this.paint(line.tone, line.sign)} ${visible(line.text)}`
+      typeof line === 'string' ? escapeControls(line) : `${this.paint(line.tone, line.sign)} ${escapeControls(line.text)}`
     return `${[text].flat().map(show).join('\n')}\n`
   }
 

@@ -3,7 +3,7 @@
 import type { DrainedService, FieldChange, PlannedStep, ServicePlan } from '../../../model/tasks/service-plan.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { cut, printable } from './print.js'
+import { printable, truncateToWidth } from './print.js'
 
 const valueWidthMax = 160
 
@@ -61,7 +61,9 @@ export function planExitCode(plans: readonly ServicePlan[], { hasOtherChanges = 
 }
 
 function changeText({ path, type, from, to }: FieldChange): string {
-  const values = [from, to].filter((value) => value !== undefined).map((value) => cut(JSON.stringify(value), valueWidthMax))
+  const values = [from, to]
+    .filter((value) => value !== undefined)
+    .map((value) => truncateToWidth(JSON.stringify(value), valueWidthMax))
   return `${{ added: '+', removed: '-', changed: '~' }[type]} ${path} ${values.join(' → ')}`.trimEnd()
 }
 

@@ -1,11 +1,11 @@
 import { abortable } from '../../../base/async/abort.js'
 import { isSkeinError } from '../../../base/errors.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 
 /** Prints an endless stream as fast as the output accepts it. Ctrl-C ends the command without an error message. */
 export async function printStream<Item>(
-  { output, signal }: Session,
+  { output, signal }: CliSession,
   items: AsyncIterable<Item>,
   print: (item: Item) => void,
 ): Promise<ExitCode> {

@@ -1,15 +1,15 @@
 import pc from 'picocolors'
-import { visible } from '../../../base/text/visible.js'
+import { escapeControls } from '../../../base/text/escape-controls.js'
 import type { TextSink } from '../deps.js'
 
 export interface Column<Item> {
   readonly head: string
   readonly text: (item: Item) => string
   /** Colour is never the only sign: the text says the same. */
-  readonly tone?: (item: Item) => Tone
+  readonly tone?: (item: Item) => TextTone
 }
 
-export type Tone = 'good' | 'bad' | 'waiting' | 'plain'
+export type TextTone = 'good' | 'bad' | 'waiting' | 'plain'
 
 export interface TableOptions {
   /** Columns of the terminal; undefined: as wide as it gets. Only the last column is ever cut. */
@@ -17,7 +17,7 @@ export interface TableOptions {
   readonly paint: Paint
 }
 
-export type Paint = (tone: Tone, text: string) => string
+export type Paint = (tone: TextTone, text: string) => string
 
 const lastColumnMin = 8
 
@@ -33,7 +33,7 @@ export class TableRows<Item> {
   readonly #columns: readonly Column<Item>[]
   readonly #options: TableOptions
   readonly #widths: number[]
-  #waiting: { readonly cells: readonly string[]; readonly tones: readonly Tone[] }[]
+  #waiting: { readonly cells: readonly string[]; readonly tones: readonly TextTone[] }[]
   /** The number of characters in the buffered rows. */
   length = 0
 
@@ -64,7 +64,7 @@ export class TableRows<Item> {
       let line = ''
       for (const [index, cell] of cells.entries()) {
         const tone = tones[index] ?? 'plain'
-        if (index === last) line += paint(tone, columnsMax === undefined ? cell : cut(cell, columnsMax))
+        if (index === last) line += paint(tone, columnsMax === undefined ? cell : truncateToWidth(cell, columnsMax))
         else line += `${paint(tone, cell)}${' '.repeat((this.#widths[index] as number) - widthOf(cell) + 2)}`
       }
       return `${line.trimEnd()}\n`
@@ -103,11 +103,11 @@ export function paintFor(sink: TextSink, env: Readonly<Record<string, string | u
 
 /** Replaces control characters with spaces, so that text from a task or a node cannot control the terminal. */
 export function printable(text: string): string {
-  return visible(text.replace(/\p{Cc}+/gu, ' '))
+  return escapeControls(text.replace(/\p{Cc}+/gu, ' '))
 }
 
 /** The text in at most `columnsMax` columns, ending in … when something is missing. */
-export function cut(text: string, columnsMax: number): string {
+export function truncateToWidth(text: string, columnsMax: number): string {
   let used = 0
   let at = 0
   /** The length of the longest prefix that leaves room for the ellipsis. */

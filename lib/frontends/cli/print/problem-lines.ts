@@ -3,12 +3,12 @@
 import { ageText } from '../../../model/data/transfer.js'
 import { describeScope } from '../../../model/problem.js'
 import type { Problem, ProblemList } from '../../../protocol/contract/insight/problems.js'
-import type { Lines } from './output.js'
+import type { OutputLines } from './output.js'
 
 export function problemLines(
   { items, omitted, stale, asOf, unchecked = [], limitedTo }: ProblemList,
   wallMs: number,
-): Extract<Lines, readonly unknown[]> {
+): Extract<OutputLines, readonly unknown[]> {
   const gaps = unchecked.map((what) => `? not checked because reports are missing: ${what}`)
   if (limitedTo !== undefined) gaps.push(`? not shown with this key or namespace: ${describeScope(limitedTo)}`)
   if (items.length === 0) return gaps.length === 0 ? ['problems ✔ none'] : ['problems none found', ...gaps]

@@ -3,10 +3,10 @@
 import { waitsForData } from '../../../model/data/volume.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Progress, TaskRest } from '../../../protocol/contract/watch.js'
-import type { Session } from '../session.js'
-import { cut, type Paint, paintFor, printable, widthOf } from './print.js'
+import type { CliSession } from '../session.js'
+import { type Paint, paintFor, printable, truncateToWidth, widthOf } from './print.js'
 
-export interface View {
+export interface ProgressRenderer {
   /** @param name The name of the service or node. */
   show(name: string, progress: Progress): void
   /** Called after the last update. */
@@ -37,12 +37,12 @@ interface Printed {
 }
 
 /** Prints a line when a slot runs or reports a problem. A slot that keeps retrying prints each distinct line once. */
-export class Lines implements View {
-  readonly #session: Session
+export class LineRenderer implements ProgressRenderer {
+  readonly #session: CliSession
   readonly #printed = new Map<string, Printed>()
   readonly #crashed = new Set<string>()
 
-  constructor(session: Session) {
+  constructor(session: CliSession) {
     this.#session = session
   }
 
@@ -123,14 +123,14 @@ export class Lines implements View {
 }
 
 /** A block that is drawn over itself: each service or node with a bar, and below it what it waits for. */
-export class Block implements View {
-  readonly #session: Session
+export class BlockRenderer implements ProgressRenderer {
+  readonly #session: CliSession
   readonly #paint: Paint
   readonly #displayed = new Map<string, Progress>()
   readonly #crashed = new Set<string>()
   #height = 0
 
-  constructor(session: Session) {
+  constructor(session: CliSession) {
     this.#session = session
     this.#paint = paintFor(session.deps.stderr, session.deps.env)
   }
@@ -158,7 +158,7 @@ export class Block implements View {
     const before = `${printable(name)}  ${running}/${desired}  `
     const barWidth = Math.max(barWidthMin, Math.min(barWidthMax, columns - widthOf(before) - phase.length - 3))
     const filled = desired === 0 ? barWidth : Math.round((barWidth * Math.min(running, desired)) / desired)
-    const head = cut(`${before}${'█'.repeat(filled)}${'░'.repeat(barWidth - filled)}  ${phase}`, columns - 1)
+    const head = truncateToWidth(`${before}${'█'.repeat(filled)}${'░'.repeat(barWidth - filled)}  ${phase}`, columns - 1)
     const sorted = [...slots].sort((a, b) => Number(a.state === 'running') - Number(b.state === 'running') || a.slot - b.slot)
     const reason = reasonText(progress)
     const texts = [
@@ -170,7 +170,9 @@ export class Block implements View {
         text: `${name}.${slot.slot}  ${slotText(slot)}`,
       })),
     ]
-    const lines = texts.slice(0, rowsMax).map(({ tone, text }) => this.#paint(tone, cut(`  ${printable(text)}`, columns - 1)))
+    const lines = texts
+      .slice(0, rowsMax)
+      .map(({ tone, text }) => this.#paint(tone, truncateToWidth(`  ${printable(text)}`, columns - 1)))
     if (rowsMax > 0 && texts.length > rowsMax) lines.push(`  and ${texts.length - rowsMax} more`)
     return [head, ...lines]
   }
@@ -184,7 +186,7 @@ function newCrashLines(name: string, { crashOutput }: Progress, crashed: Set<str
     `${name} has crashed, and the wait continues while it restarts; its last output:`,
     ...crashOutput.map((line) => `  ${line}`),
   ]
-  return lines.map((line) => cut(printable(line), outputColumnsMax))
+  return lines.map((line) => truncateToWidth(printable(line), outputColumnsMax))
 }
 
 function reasonText({ phase, reason }: Progress): string | undefined {

@@ -1,20 +1,21 @@
 /** Shows the events of a call that waits, on stderr. Ctrl-C stops the waiting; what was asked for goes on. */
 
 import { isSkeinError } from '../../../base/errors.js'
-import { visibleMessage } from '../../../base/text/visible.js'
+import { visibleMessage } from '../../../base/text/escape-controls.js'
 import type { WarningListener } from '../../../model/warning.js'
 import type { GoalOutcome, LongCall, NamedGoal, Remark, WaitEvent } from '../../../protocol/contract/waiting.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { codeOf } from '../failure.js'
-import type { Session } from '../session.js'
-import { Block, Lines, type View } from './progress-view.js'
+import type { CliSession } from '../session.js'
+import { BlockRenderer, LineRenderer, type ProgressRenderer } from './progress-view.js'
 
 /** The options of a long call: the command's signal and time limit, and a listener that prints. */
-export function progressOptions(session: Session): LongCall<WaitEvent> & { readonly onProgress: (event: WaitEvent) => void } {
+export function progressOptions(session: CliSession): LongCall<WaitEvent> & { readonly onProgress: (event: WaitEvent) => void } {
   const { deps, output, signal, remainingMs } = session
-  let view: View | undefined
+  let view: ProgressRenderer | undefined
   const onProgress = (event: WaitEvent): void => {
-    if (event.type === 'waiting') view = output.options.quiet ? undefined : new (deps.stderr.isTTY ? Block : Lines)(session)
+    if (event.type === 'waiting')
+      view = output.options.quiet ? undefined : new (deps.stderr.isTTY ? BlockRenderer : LineRenderer)(session)
     else if (event.type === 'progress') view?.show(event.name, event.progress)
     else if (event.type === 'waited') {
       view?.end()
@@ -30,9 +31,9 @@ export function progressOptions(session: Session): LongCall<WaitEvent> & { reado
   return { signal, ...(remainingMs !== undefined && { deadlineMs: remainingMs }), onProgress, onWarning }
 }
 
-const imageWarnings = new WeakMap<Session, Set<string>>()
+const imageWarnings = new WeakMap<CliSession, Set<string>>()
 
-export function printNotice(session: Session, { type, about, text, details = [] }: Remark): void {
+export function printNotice(session: CliSession, { type, about, text, details = [] }: Remark): void {
   if (type === 'warning' && about === 'image') {
     // A command may learn the same fact when it resolves an image, and again when it waits.
     const printed = imageWarnings.get(session) ?? new Set()
@@ -46,7 +47,7 @@ export function printNotice(session: Session, { type, about, text, details = [] 
 }
 
 /** Prints what has worked, and all failures except the first, which is the command's own. */
-function printUnmet({ output }: Session, outcomes: readonly GoalOutcome[], errors: readonly Error[]): void {
+function printUnmet({ output }: CliSession, outcomes: readonly GoalOutcome[], errors: readonly Error[]): void {
   for (const each of outcomes) if (each.error === undefined && each.goal.type === 'converged') output.print(reachedText(each))
   for (const error of errors)
     if (isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') && error.detail.task !== undefined && !isRejected(error.detail.task))

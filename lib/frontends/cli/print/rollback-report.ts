@@ -5,11 +5,11 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { hiddenValue, withoutValues } from '../../../model/tenants/hidden.js'
 import { guardWarnings } from '../../../model/traffic/route-guards.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
-import { differences } from '../service-spec/differences.js'
-import type { Session } from '../session.js'
+import { settingDifferences } from '../service-spec/differences.js'
+import type { CliSession } from '../session.js'
 
 /** Prints nothing unless the service's last write was a rollback. `--quiet` leaves the warnings. */
-export function reportRollback({ output }: Session, { name, spec, previous, rollout, updatedAt }: Service): void {
+export function reportRollback({ output }: CliSession, { name, spec, previous, rollout, updatedAt }: Service): void {
   if (rollout?.rollback === undefined || previous === undefined || rollout.startedAt < updatedAt) return
   if (!output.options.quiet)
     for (const text of [`${name} returns to version ${rollout.rollback.to}`, ...changeLines(previous, spec)]) output.print(text)
@@ -18,8 +18,8 @@ export function reportRollback({ output }: Session, { name, spec, previous, roll
 
 /** The lines of `service update`. The user has not typed these values, so those that a viewer may not see are hidden. */
 export function changeLines(was: ServiceSpec, now: ServiceSpec): readonly string[] {
-  const real = differences(was, now)
-  const redacted = differences(withoutValues(was) as ServiceSpec, withoutValues(now) as ServiceSpec)
+  const real = settingDifferences(was, now)
+  const redacted = settingDifferences(withoutValues(was) as ServiceSpec, withoutValues(now) as ServiceSpec)
   return [...new Set(real.map(({ flag }) => flag))].flatMap((flag) => {
     // The lines of variables hold only names.
     const displayed = (flag === 'env' || flag === 'pre-deploy-env' ? real : redacted).filter((each) => each.flag === flag)

@@ -3,7 +3,7 @@
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { ServiceOutcome } from '../../../protocol/contract/waiting.js'
 import { FailureInJson, jsonFailure } from '../failure.js'
-import type { Session } from '../session.js'
+import type { CliSession } from '../session.js'
 import { reportRollback } from './rollback-report.js'
 
 /** A range can publish hundreds of ports. */
@@ -55,7 +55,7 @@ export function outcomeValues(outcomes: readonly ServiceOutcome[]): readonly obj
 
 /** Reports rollbacks, and returns the error to throw. In JSON, first prints the error with `fields` and each service's outcome. */
 export function failureWith(
-  session: Session,
+  session: CliSession,
   thrown: unknown,
   outcomes: readonly ServiceOutcome[],
   fields: object = {},

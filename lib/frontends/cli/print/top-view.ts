@@ -1,17 +1,17 @@
 /** The tables of `skein top`. Pure. */
-import { memory } from '../../../base/text/size-text.js'
+import { formatMemory } from '../../../base/text/size-text.js'
 import type { LiveUsage, NodeUsage, ServiceUsage, TaskUsage, UsageFigures } from '../../../protocol/contract/insight/usage.js'
 import { namespaceColumn } from './output.js'
-import { type Column, cut, printable, table } from './print.js'
+import { type Column, printable, table, truncateToWidth } from './print.js'
 
-export const subjects = ['nodes', 'services', 'tasks'] as const
-export type Subject = (typeof subjects)[number]
+export const topSubjects = ['nodes', 'services', 'tasks'] as const
+export type TopSubject = (typeof topSubjects)[number]
 
 const sortMetrics = { cpu: 'cpus', memory: 'memoryBytes', requests: 'requestsPerSecond', name: undefined } as const
-export type Sort = keyof typeof sortMetrics
-export const sorts = Object.keys(sortMetrics) as readonly Sort[]
+export type TopSortKey = keyof typeof sortMetrics
+export const topSortKeys = Object.keys(sortMetrics) as readonly TopSortKey[]
 
-export interface Frame {
+export interface TopFrame {
   readonly nodes?: readonly NodeUsage[]
   readonly services?: readonly ServiceUsage[]
   readonly tasks?: readonly TaskUsage[]
@@ -21,7 +21,7 @@ export interface Frame {
   readonly failure?: string
 }
 
-export interface Screen {
+export interface TopScreen {
   readonly showsNamespaces?: boolean | undefined
   /** Default: no limit. */
   readonly width?: number
@@ -39,7 +39,7 @@ const share = (part: number | undefined, total = 0): string =>
 
 const metricColumns: readonly Column<UsageFigures>[] = [
   { head: 'CPU', text: ({ cpus }) => format(cpus, percent) },
-  { head: 'MEMORY', text: ({ memoryBytes }) => format(memoryBytes, memory) },
+  { head: 'MEMORY', text: ({ memoryBytes }) => format(memoryBytes, formatMemory) },
   { head: 'REQ/S', text: ({ requestsPerSecond }) => format(requestsPerSecond, amount) },
   { head: 'ERR/S', text: ({ errorsPerSecond }) => format(errorsPerSecond, amount) },
 ]
@@ -74,13 +74,16 @@ const taskColumns: readonly Column<TaskUsage>[] = [
 ]
 
 /** The largest first, and unknown metrics last. Equal rows keep their order, which is by name. */
-export function sorted<Item extends UsageFigures>(items: readonly Item[], by: Sort): readonly Item[] {
+export function sortByUsage<Item extends UsageFigures>(items: readonly Item[], by: TopSortKey): readonly Item[] {
   const metric = sortMetrics[by]
   return metric === undefined ? items : items.toSorted((a, b) => (b[metric] ?? -1) - (a[metric] ?? -1))
 }
 
 /** The tables share the screen's height. A short table leaves its rest to the others. */
-export function topLines(frame: Frame, { showsNamespaces, width, height = Number.POSITIVE_INFINITY }: Screen): readonly string[] {
+export function topLines(
+  frame: TopFrame,
+  { showsNamespaces, width, height = Number.POSITIVE_INFINITY }: TopScreen,
+): readonly string[] {
   const ofWorkload = <Item extends ServiceUsage | TaskUsage>(items: readonly Item[], columns: readonly Column<Item>[]) => {
     const hasGauge = items.some(({ metric, metricFault }) => (metric ?? metricFault) !== undefined)
     return linesOf(items, [...(showsNamespaces ? [namespaceColumn] : []), ...columns, ...(hasGauge ? [gauge] : [])])
@@ -101,7 +104,7 @@ export function topLines(frame: Frame, { showsNamespaces, width, height = Number
     .filter((lines) => lines.length > 0)
     .flatMap((lines, index) => (index === 0 ? lines : ['', ...lines]))
     .slice(0, height)
-    .map((line) => (width === undefined ? line : cut(line, width)))
+    .map((line) => (width === undefined ? line : truncateToWidth(line, width)))
 }
 
 function linesOf<Item>(items: readonly Item[], columns: readonly Column<Item>[]): string[] {
@@ -110,7 +113,7 @@ function linesOf<Item>(items: readonly Item[], columns: readonly Column<Item>[])
     .split('\n')
 }
 
-function notesOf({ failure, stale, unreported, services, tasks = [] }: Frame): readonly string[] {
+function notesOf({ failure, stale, unreported, services, tasks = [] }: TopFrame): readonly string[] {
   if (failure !== undefined) return [printable(`no metrics: ${failure}`)]
   const faults = (services ?? tasks).flatMap(({ name, metricFault }) =>
     metricFault === undefined ? [] : `${name}: ${metricFault}`,

@@ -1,10 +1,10 @@
 /** Shows the progress of transfers on stderr: one redrawn line on a terminal, otherwise a line for each phase and every few seconds. */
-import { memory } from '../../../base/text/size-text.js'
+import { formatMemory } from '../../../base/text/size-text.js'
 import { undoHint } from '../../../model/data/restore.js'
 import { isFinalPhase } from '../../../model/data/transfer.js'
 import type { VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
-import type { Session } from '../session.js'
-import { cut, printable } from './print.js'
+import type { CliSession } from '../session.js'
+import { printable, truncateToWidth } from './print.js'
 
 const everyMs = { terminal: 200, other: 5_000 }
 const stageLabels = {
@@ -15,7 +15,7 @@ const stageLabels = {
 }
 
 export class TransferProgress implements Disposable {
-  readonly #session: Session
+  readonly #session: CliSession
   /** By subject, the last text without its numbers. */
   readonly #printed = new Map<string, string>()
   readonly #warnings = new Set<string>()
@@ -23,7 +23,7 @@ export class TransferProgress implements Disposable {
   #isDrawn = false
   #open: VolumeTransfer | undefined
 
-  constructor(session: Session) {
+  constructor(session: CliSession) {
     this.#session = session
   }
 
@@ -56,7 +56,7 @@ export class TransferProgress implements Disposable {
     this.#printed.set(subject, text)
     this.#printedAtMs = clock.now()
     this.#isDrawn = stderr.isTTY
-    if (stderr.isTTY) stderr.write(`\r\x1b[K${cut(printable(text + amount), (stderr.columns ?? 80) - 1)}`)
+    if (stderr.isTTY) stderr.write(`\r\x1b[K${truncateToWidth(printable(text + amount), (stderr.columns ?? 80) - 1)}`)
     else output.print(text + amount)
   }
 
@@ -72,5 +72,7 @@ export class TransferProgress implements Disposable {
 }
 
 export function amountText(doneBytes: number, totalBytes: number): string {
-  return totalBytes < doneBytes || totalBytes === 0 ? ` ${memory(doneBytes)}` : ` ${memory(doneBytes)} of ${memory(totalBytes)}`
+  return totalBytes < doneBytes || totalBytes === 0
+    ? ` ${formatMemory(doneBytes)}`
+    : ` ${formatMemory(doneBytes)} of ${formatMemory(totalBytes)}`
 }

@@ -7,7 +7,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { forProcess } from './payload-flag.js'
 import { isKeyed, type ListSetting, type ValueSetting } from './setting.js'
 
-export type Change =
+export type SettingChange =
   /** `undefined` puts the setting back to its default. */
   | { readonly type: 'set'; readonly setting: ValueSetting; readonly value: unknown }
   /** Replaces the whole list. */
@@ -19,7 +19,7 @@ export type Change =
  * Returns a copy of `spec` with the changes applied. Removals come first, as in Docker: `--secret-rm a --secret-add
  * source=b,target=a` replaces one secret with the other.
  */
-export function changeSpec(spec: ServiceSpec, changes: readonly Change[]): ServiceSpec {
+export function changeSpec(spec: ServiceSpec, changes: readonly SettingChange[]): ServiceSpec {
   const inOrder = [...changes].sort((a, b) => Number(b.type === 'remove') - Number(a.type === 'remove'))
   const flagged = inOrder.reduce<ServiceSpec>(applyChange, spec)
   const lacksMin = flagged.autoscale !== undefined && flagged.autoscale.min === undefined
@@ -28,7 +28,7 @@ export function changeSpec(spec: ServiceSpec, changes: readonly Change[]): Servi
 }
 
 /** The items to remove that the spec does not have, such as `env A`. They are most likely typos. */
-export function missingNames(spec: ServiceSpec, changes: readonly Change[]): readonly string[] {
+export function missingNames(spec: ServiceSpec, changes: readonly SettingChange[]): readonly string[] {
   return changes.flatMap((change) => {
     if (change.type !== 'remove' || change.setting.opposite !== undefined) return []
     const { setting, names } = change
@@ -49,7 +49,7 @@ export function valueAt(spec: ServiceSpec, path: readonly string[]): unknown {
   return path.reduce<unknown>((at, key) => (at as Readonly<Record<string, unknown>> | undefined)?.[key], spec)
 }
 
-function applyChange(spec: ServiceSpec, change: Change): ServiceSpec {
+function applyChange(spec: ServiceSpec, change: SettingChange): ServiceSpec {
   if (change.type === 'set') return withSetting(spec, change.setting, change.value)
   const { setting } = change
   if (change.type === 'list') return withItemsAt(spec, setting, change.items)
@@ -105,13 +105,13 @@ function withItemsAt(spec: ServiceSpec, { kind, path }: ListSetting, items: read
   return withValueAt(spec, path, kind === 'map' ? Object.fromEntries(items as readonly [string, unknown][]) : items)
 }
 
-function without(items: readonly unknown[], { setting, names }: Extract<Change, { type: 'remove' }>): readonly unknown[] {
+function without(items: readonly unknown[], { setting, names }: Extract<SettingChange, { type: 'remove' }>): readonly unknown[] {
   const removed = new Set(names)
   return items.filter((item) => !removed.has(setting.nameOf(item)))
 }
 
 /** Adds items. An existing map key keeps its position and takes the new value. An existing list item is left unchanged. */
-function withItems(before: readonly unknown[], { setting, items }: Extract<Change, { type: 'add' }>): readonly unknown[] {
+function withItems(before: readonly unknown[], { setting, items }: Extract<SettingChange, { type: 'add' }>): readonly unknown[] {
   const identityOf = isKeyed(setting) ? setting.nameOf : setting.show
   const all = new Map(before.map((item) => [identityOf(item), item]))
   for (const item of items) {

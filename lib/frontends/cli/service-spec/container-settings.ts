@@ -14,7 +14,7 @@ import {
   list,
   map,
   parseCommandLine,
-  type Setting,
+  type SpecSetting,
   toggle,
   value,
 } from './setting.js'
@@ -24,7 +24,7 @@ const capability = (name: unknown): string => String(name).toUpperCase().replace
 const asCapability = { nameOf: capability, show: capability }
 const beforeColon = (text: unknown): string => String(text).replace(/[:=].*/, '')
 
-export const portSetting: Setting = list(
+export const portSetting: SpecSetting = list(
   'publish <port>',
   'ports',
   'publish a port, such as 8080:80 or published=8080,target=80,mode=host; without a target the task gets $PORT',
@@ -39,7 +39,7 @@ export const portSetting: Setting = list(
   },
 )
 
-export const routeSetting: Setting = list(
+export const routeSetting: SpecSetting = list(
   'route <route>',
   'routes',
   'route HTTP requests to the service, such as example.com/api or host=example.com,port=80,tls=acme',
@@ -52,7 +52,7 @@ export const routeSetting: Setting = list(
   },
 )
 
-export const containerSettings: readonly Setting[] = [
+export const containerSettings: readonly SpecSetting[] = [
   value('image <image>', 'task.image', 'container image to run', { ...asText, clears: ['task.localImage'] }),
   value('entrypoint <command>', `${at}.entrypoint`, "override the image's entrypoint", {
     ...asCommand,

@@ -2,10 +2,10 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { itemsOf, valueAt } from './change.js'
-import { isKeyed, type ListSetting, map, ofPair, type Setting, type ValueSetting, value } from './setting.js'
-import { settings } from './settings.js'
+import { isKeyed, type ListSetting, map, ofPair, type SpecSetting, type ValueSetting, value } from './setting.js'
+import { specSettings } from './settings.js'
 
-export interface Difference {
+export interface SettingDifference {
   /** The setting's flag, without dashes. */
   readonly flag: string
   readonly type: 'added' | 'removed' | 'changed'
@@ -14,7 +14,7 @@ export interface Difference {
 }
 
 /** Settings of stack files and of the API, for which there is no flag. */
-const unflagged: readonly Setting[] = [
+const unflagged: readonly SpecSetting[] = [
   ...Object.entries({
     'driver-options': 'task.options',
     'local-image': 'task.localImage.ids',
@@ -30,13 +30,13 @@ const unflagged: readonly Setting[] = [
 ]
 
 /** In the order of the table of settings. A default that is written out is no difference. */
-export function differences(was: ServiceSpec, now: ServiceSpec): readonly Difference[] {
-  return [...settings, ...unflagged].flatMap((setting: Setting) =>
+export function settingDifferences(was: ServiceSpec, now: ServiceSpec): readonly SettingDifference[] {
+  return [...specSettings, ...unflagged].flatMap((setting: SpecSetting) =>
     setting.kind === 'value' ? ofValue(was, now, setting) : ofItems(was, now, setting),
   )
 }
 
-function ofValue(was: ServiceSpec, now: ServiceSpec, setting: ValueSetting): readonly Difference[] {
+function ofValue(was: ServiceSpec, now: ServiceSpec, setting: ValueSetting): readonly SettingDifference[] {
   const [before, after] = [valueAt(was, setting.path), valueAt(now, setting.path)]
   if (isDeepStrictEqual(before, after)) return []
   const textOf = (value: unknown): string => (value === undefined ? setting.fallback : setting.show(value))
@@ -48,12 +48,12 @@ function ofValue(was: ServiceSpec, now: ServiceSpec, setting: ValueSetting): rea
   return [{ flag: setting.flag, type, text: `~ ${what} ${textOf(before)} → ${textOf(after)}` }]
 }
 
-function ofItems(was: ServiceSpec, now: ServiceSpec, setting: ListSetting): readonly Difference[] {
+function ofItems(was: ServiceSpec, now: ServiceSpec, setting: ListSetting): readonly SettingDifference[] {
   const { flag, nameOf, show } = setting
   const identityOf = isKeyed(setting) ? nameOf : show
   const before = new Map(itemsOf(was, setting).map((item) => [identityOf(item), item]))
   const after = new Map(itemsOf(now, setting).map((item) => [identityOf(item), item]))
-  const found: Difference[] = []
+  const found: SettingDifference[] = []
   for (const [identity, item] of before) {
     const next = after.get(identity)
     if (next === undefined) found.push({ flag, type: 'removed', text: `- ${flag} ${show(item)}` })

@@ -2,12 +2,12 @@
 
 import { type Command, InvalidArgumentError, Option, type OptionValues } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
-import { gathered } from '../flags.js'
+import { collectValues } from '../flags.js'
 import { autoscalePrefix, autoscaleSettings } from './autoscale-settings.js'
-import type { Change } from './change.js'
+import type { SettingChange } from './change.js'
 import { mountIn } from './long-flags.js'
-import type { FlagContext, ListSetting, Setting, ValueSetting } from './setting.js'
-import { settings } from './settings.js'
+import type { FlagContext, ListSetting, SpecSetting, ValueSetting } from './setting.js'
+import { specSettings } from './settings.js'
 
 /** A flag value that clears a setting in an update. In a whole new spec the same text is parsed as an ordinary value. */
 class Nothing {
@@ -18,7 +18,7 @@ class Nothing {
 }
 
 /** The values of `--mode`. */
-export const modes = {
+export const serviceModes = {
   replicated: undefined,
   global: 'global',
   'replicated-job': { job: {} },
@@ -29,7 +29,7 @@ export const modes = {
 export function addSpecOptions(command: Command, context: FlagContext): Command {
   command.option('--name <name>', 'service name (default: the image or command with a random suffix)')
   for (const option of createOptions(context)) command.addOption(option)
-  for (const setting of settings) {
+  for (const setting of specSettings) {
     if (setting.kind === 'value') {
       if (!setting.isUpdateOnly) addValueOption(command, setting, valueOption(setting, context))
     } else command.addOption(listOption(setting, context))
@@ -41,7 +41,7 @@ export function addSpecOptions(command: Command, context: FlagContext): Command 
 export function addChangeOptions(command: Command, context: FlagContext): Command {
   command.addOption(new Option('--name <service>', 'replace the whole spec').hideHelp())
   for (const option of createOptions(context)) command.addOption(option.hideHelp())
-  for (const setting of settings) {
+  for (const setting of specSettings) {
     if (setting.kind === 'value') addValueOption(command, setting, valueOption(setting, context, setting.none))
     else if (setting.opposite !== undefined) command.addOption(listOption(setting, context))
     else {
@@ -64,8 +64,8 @@ export function addAutoscaleOptions(command: Command, context: FlagContext): Com
 }
 
 /** The changes that the flags of `service autoscale` ask for. */
-export function autoscaleChangesFrom(options: OptionValues): readonly Change[] {
-  return autoscaleSettings.flatMap((setting): readonly Change[] => {
+export function autoscaleChangesFrom(options: OptionValues): readonly SettingChange[] {
+  return autoscaleSettings.flatMap((setting): readonly SettingChange[] => {
     const value: unknown = options[attributeOf(setting.flag.slice(autoscalePrefix.length))]
     return value === undefined ? [] : [{ type: 'set', setting, value: value instanceof Nothing ? undefined : value }]
   })
@@ -80,8 +80,8 @@ export function changesFrom(
   form: 'create' | 'update',
   options: OptionValues,
   { fileEnv, ...context }: FlagContext & { readonly fileEnv: Readonly<Record<string, string>> },
-): readonly Change[] {
-  return settings.flatMap((setting): readonly Change[] => {
+): readonly SettingChange[] {
+  return specSettings.flatMap((setting): readonly SettingChange[] => {
     if (setting.kind === 'value') {
       const value: unknown = options[attributeOf(setting.flag)]
       if (value === undefined) return []
@@ -114,7 +114,7 @@ export function rejectMixedForms(form: 'create' | 'update', options: OptionValue
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', '--mode: a service keeps its mode; remove it and create it again', {
       option: 'mode',
     })
-  for (const setting of settings) {
+  for (const setting of specSettings) {
     if (setting.kind !== 'value' && setting.opposite !== undefined) continue
     const { flag } = setting
     const others = setting.kind === 'value' ? (setting.isUpdateOnly ? [flag] : []) : [`${flag}-add`, `${flag}-rm`]
@@ -142,7 +142,7 @@ function listOption(setting: ListSetting, context: FlagContext): Option {
   return optionOf(setting, `${setting.description}; may be repeated`).argParser(gathering(setting, context))
 }
 
-function optionOf({ short, flag, placeholder, group }: Setting, description: string): Option {
+function optionOf({ short, flag, placeholder, group }: SpecSetting, description: string): Option {
   const option = new Option(`${short === undefined ? '' : `${short}, `}--${flag} ${placeholder}`.trim(), description)
   return group === undefined ? option : option.helpGroup(group)
 }
@@ -155,7 +155,7 @@ function addValueOption(command: Command, setting: ValueSetting, option: Option)
   else command.addOption(option).addOption(new Option(`--no-${flag}`).hideHelp())
 }
 
-function isNegative({ flag }: Setting): boolean {
+function isNegative({ flag }: SpecSetting): boolean {
   return flag.startsWith('no-')
 }
 
@@ -165,7 +165,7 @@ function createOptions(context: FlagContext): readonly Option[] {
     new Option(
       '--mode <mode>',
       'service mode: a number of replicas, one task per node (global), or a job that runs to completion',
-    ).choices(Object.keys(modes)),
+    ).choices(Object.keys(serviceModes)),
     new Option('-v, --volume <mount>', 'alias for --mount').argParser(gathering({ parse: mountIn }, context)),
   ]
 }
@@ -174,7 +174,7 @@ function envFileOption(): Option {
   return new Option(
     '--env-file <file>',
     'read environment variables from a file of KEY=VALUE lines; variables set individually take precedence; may be repeated',
-  ).argParser(gathered)
+  ).argParser(collectValues)
 }
 
 function gathering(

@@ -1,9 +1,9 @@
 /** The flags for packing, affinity and generic resources. */
 import { InvalidArgumentError } from 'commander'
 import { pairOf } from '../flags.js'
-import { asText, list, map, type Setting, toggle, value } from './setting.js'
+import { asText, list, map, type SpecSetting, toggle, value } from './setting.js'
 
-export const placementSettings: readonly Setting[] = [
+export const placementSettings: readonly SpecSetting[] = [
   value('placement-strategy <strategy>', 'placement.strategy', 'placement strategy; binpack fills the fullest node first', {
     ...asText,
     choices: ['spread', 'binpack'],

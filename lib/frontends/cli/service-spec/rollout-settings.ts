@@ -2,13 +2,13 @@
 import type { HealthCheck } from '../../../model/spec/health.js'
 import { type Dependency, resolveDependency } from '../../../model/spec/order.js'
 import { percent, ratio } from '../flags.js'
-import { asCommand, asCount, asDuration, asOptionalText, asText, list, type Setting, toggle, value } from './setting.js'
+import { asCommand, asCount, asDuration, asOptionalText, asText, list, type SpecSetting, toggle, value } from './setting.js'
 
 const at = 'task.health'
 const portIn = (text: string) => (text === '' ? {} : { port: /^\d+$/.test(text) ? Number(text) : text })
 const dependency = (item: unknown) => resolveDependency(item as Dependency)
 
-export const healthSettings: readonly Setting[] = [
+export const healthSettings: readonly SpecSetting[] = [
   ...checkSettings('health'),
   value('health-retries <n>', `${at}.retries`, 'consecutive failed checks before a task is replaced', asCount),
   value(
@@ -24,7 +24,7 @@ export const healthSettings: readonly Setting[] = [
   value('ready-retries <n>', 'task.ready.retries', 'consecutive failed checks before a task stops receiving traffic', asCount),
 ]
 
-export const rolloutSettings: readonly Setting[] = [
+export const rolloutSettings: readonly SpecSetting[] = [
   ...policySettings('update', ['rollback', 'pause', 'continue']),
   toggle('update-skip-port-check', 'update.skipPortCheck', 'accept a new version even if it does not listen on its routed port'),
   value('canary-replicas <n>', 'update.canary.replicas', 'number of canary tasks that run a new version first, or all', {
@@ -94,7 +94,7 @@ export const rolloutSettings: readonly Setting[] = [
   value('backup-timeout <duration>', 'backup.timeoutMs', 'timeout for the pre-snapshot command', { ...asDuration, none: ['0'] }),
 ]
 
-export const jobSettings: readonly Setting[] = [
+export const jobSettings: readonly SpecSetting[] = [
   value('max-concurrent <n>', 'mode.job.parallel', 'maximum number of job tasks to run concurrently', asCount),
   value('schedule <cron>', 'mode.schedule.cron', 'cron schedule for a job, such as "0 3 * * *"', asOptionalText),
   value('schedule-timezone <zone>', 'mode.schedule.timezone', 'time zone of the job schedule, such as Europe/Berlin', {
@@ -118,7 +118,7 @@ export const jobSettings: readonly Setting[] = [
   }),
 ]
 
-function checkSettings(check: 'health' | 'ready'): readonly Setting[] {
+function checkSettings(check: 'health' | 'ready'): readonly SpecSetting[] {
   const path = `task.${check}`
   // A check is of one kind, so choosing a kind removes the others.
   const clears = ['command', 'http', 'tcp', 'disabled'].map((kind) => `${path}.${kind}`)
@@ -150,7 +150,7 @@ function checkSettings(check: 'health' | 'ready'): readonly Setting[] {
   ]
 }
 
-function policySettings(kind: 'update' | 'rollback', actions: readonly string[]): readonly Setting[] {
+function policySettings(kind: 'update' | 'rollback', actions: readonly string[]): readonly SpecSetting[] {
   return [
     value(`${kind}-parallelism <n>`, `${kind}.parallelism`, 'maximum number of tasks replaced at once, 0 for all', {
       ...asCount,

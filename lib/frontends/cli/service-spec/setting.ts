@@ -65,7 +65,7 @@ export interface ListSetting extends Common {
   readonly fallback?: readonly unknown[]
 }
 
-export type Setting = ValueSetting | ListSetting
+export type SpecSetting = ValueSetting | ListSetting
 
 export const asText = { parse: (text: string) => text, show: String }
 export const asCount = { parse: count, show: String }
@@ -73,8 +73,8 @@ export const asCpus = { parse: cpus, show: String, none: ['0'] }
 export const asDuration = { parse: duration, show: (value: unknown) => durationText(Number(value)) }
 export const asMemory = { parse: memoryBytes, show: (value: unknown) => memoryText(Number(value)), none: ['0'] }
 export const asName = { parse: asText.parse, nameOf: String, show: String }
-export type Pair = readonly [key: string, value: string]
-export const ofPair = { nameOf: (item: unknown) => (item as Pair)[0] }
+export type KeyValuePair = readonly [key: string, value: string]
+export const ofPair = { nameOf: (item: unknown) => (item as KeyValuePair)[0] }
 export const asOptionalText = { ...asText, none: [''] }
 export const asCommand = { parse: parseCommandLine, show: (args: unknown) => commandText(args as readonly string[]) }
 
@@ -102,7 +102,7 @@ export function map(usage: string, path: string, description: string, more: Part
     kind: 'map',
     parse: pairOf,
     ...ofPair,
-    show: (item) => (item as Pair).join('='),
+    show: (item) => (item as KeyValuePair).join('='),
     ...more,
   })
 }

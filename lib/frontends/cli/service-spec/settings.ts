@@ -24,13 +24,13 @@ import {
   asName,
   asText,
   type FlagContext,
+  type KeyValuePair,
   ofPair,
-  type Pair,
-  type Setting,
+  type SpecSetting,
   value,
 } from './setting.js'
 
-export const settings: readonly Setting[] = [
+export const specSettings: readonly SpecSetting[] = [
   {
     kind: 'value',
     flag: 'args',
@@ -282,7 +282,7 @@ export const settings: readonly Setting[] = [
     path: ['labels'],
     parse: pairOf,
     ...ofPair,
-    show: (item) => (item as Pair).join('='),
+    show: (item) => (item as KeyValuePair).join('='),
   },
   {
     kind: 'value',
@@ -304,12 +304,12 @@ export const settings: readonly Setting[] = [
   ...inGroup('Jobs:', jobSettings),
 ]
 
-function inGroup(group: string, members: readonly Setting[]): readonly Setting[] {
+function inGroup(group: string, members: readonly SpecSetting[]): readonly SpecSetting[] {
   return members.map((setting) => ({ ...setting, group }))
 }
 
 /** Parses `KEY=VALUE`. `KEY` alone takes the shell's value, and yields undefined if the variable is not set. */
-function variable(text: string, { env }: FlagContext): Pair | undefined {
+function variable(text: string, { env }: FlagContext): KeyValuePair | undefined {
   const equals = text.indexOf('=')
   if (equals >= 0) return [text.slice(0, equals), text.slice(equals + 1)]
   const value = env[text]

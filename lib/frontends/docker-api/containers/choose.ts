@@ -1,10 +1,10 @@
 /** Which containers a request means: the filters of a list, and the reference in a path. Pure. */
 import { badRequest, DockerError } from '../errors.js'
-import type { Filters } from '../filters.js'
-import { type Container, labelsOf } from './identity.js'
+import type { DockerFilters } from '../filters.js'
+import { type ApiContainer, labelsOf } from './identity.js'
 import { healthOf, imageIdOf, imageOf, mountsOf, networksOf, portsOf } from './present.js'
 
-export const terms = [
+export const containerFilterTerms = [
   'ancestor',
   'before',
   'expose',
@@ -22,7 +22,7 @@ export const terms = [
   'volume',
 ] as const
 
-type Term = (typeof terms)[number]
+type Term = (typeof containerFilterTerms)[number]
 
 const forms: Partial<Readonly<Record<Term, RegExp>>> = {
   status: /^(?:created|restarting|running|removing|paused|exited|dead)$/,
@@ -32,8 +32,8 @@ const forms: Partial<Readonly<Record<Term, RegExp>>> = {
   expose: /^\d+(?:-\d+)?(?:\/\w+)?$/,
 }
 
-export interface Choice {
-  readonly filters: Filters<Term>
+export interface ContainerQuery {
+  readonly filters: DockerFilters<Term>
   readonly all: boolean
   /** The newest ones of any state. 0: no limit. */
   readonly limit: number
@@ -42,15 +42,19 @@ export interface Choice {
 }
 
 /** Newest first. @throws {DockerError} 400, 404 */
-export function chosen(containers: readonly Container[], { filters, all, limit, networks }: Choice): readonly Container[] {
-  for (const term of terms)
+export function filterContainers(
+  containers: readonly ApiContainer[],
+  { filters, all, limit, networks }: ContainerQuery,
+): readonly ApiContainer[] {
+  for (const term of containerFilterTerms)
     for (const value of filters.values(term))
       if (forms[term]?.test(value) === false) throw badRequest(`invalid filter '${term}=${value}'`)
   if (filters.flag('is-task') === false) return []
   const sorted = containers.toSorted(
     (a, b) => b.task.createdAt.getTime() - a.task.createdAt.getTime() || b.task.slot - a.task.slot,
   )
-  const positionsOf = (term: 'before' | 'since') => filters.values(term).map((ref) => sorted.indexOf(meant(sorted, ref)))
+  const positionsOf = (term: 'before' | 'since') =>
+    filters.values(term).map((ref) => sorted.indexOf(resolveContainerRef(sorted, ref)))
   const showsAll = all || limit > 0 || filters.values('status').length > 0
   const found = sorted
     .slice(Math.max(-1, ...positionsOf('before')) + 1, Math.min(sorted.length, ...positionsOf('since')))
@@ -59,7 +63,7 @@ export function chosen(containers: readonly Container[], { filters, all, limit, 
 }
 
 /** Takes what Docker takes, and also skein's id of a task, and `web.1` for the newest container of a slot. @throws {DockerError} 400, 404 */
-export function meant(containers: readonly Container[], input: string): Container {
+export function resolveContainerRef(containers: readonly ApiContainer[], input: string): ApiContainer {
   const ref = input.replace(/^\//, '')
   const named = containers.find(({ name, task }) => ref === name || ref === task.id)
   const inSlot = containers.filter(({ task }) => task.name === ref).sort((a, b) => b.task.generation - a.task.generation)
@@ -71,7 +75,7 @@ export function meant(containers: readonly Container[], input: string): Containe
   return only
 }
 
-function passes(container: Container, filters: Filters<Term>, networks: Choice['networks']): boolean {
+function passes(container: ApiContainer, filters: DockerFilters<Term>, networks: ContainerQuery['networks']): boolean {
   const { id, name, state, task } = container
   const hasPort = (side: 'PrivatePort' | 'PublicPort') => (range: string) => {
     const [, from, to = from, protocol = 'tcp'] = /^(\d+)(?:-(\d+))?(?:\/(\w+))?$/.exec(range) ?? []
@@ -95,7 +99,7 @@ function passes(container: Container, filters: Filters<Term>, networks: Choice['
   )
 }
 
-function runsImage(container: Container, requested: string): boolean {
+function runsImage(container: ApiContainer, requested: string): boolean {
   const tagged = (image: string): string => (/:[^/]*$/.test(image) ? image : `${image}:latest`)
   const [own, id] = [imageOf(container), imageIdOf(container)]
   if (requested.includes('@')) return id !== '' && requested.endsWith(`@${id}`)

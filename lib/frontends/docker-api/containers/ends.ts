@@ -4,13 +4,13 @@ import { retryClassOf } from '../../../base/retry.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { badRequest, DockerError, unsupported } from '../errors.js'
-import { type DockerApiDeps, type Route, route, stream } from '../route.js'
+import { type ApiRoute, type DockerApiDeps, route, stream } from '../route.js'
 import { type ContainerFinder, unlessGone } from './finder.js'
 
 /** A shorter time costs the leader more reads. A longer time delays the response. */
 const pollMs = 250
 
-export function endRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonly Route[] {
+export function endRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonly ApiRoute[] {
   return [
     route('POST /containers/{id}/wait', async (request) => {
       const condition = request.query.text('condition') || 'not-running'

@@ -6,11 +6,11 @@ import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { TerminalSize } from '../../../model/tasks/task-io.js'
 import { boolean, integer, listOf, type Read, string, struct } from '../decode.js'
 import { badRequest, DockerError, rpcError, unsupported } from '../errors.js'
-import { type DockerApiDeps, empty, hijack, json, type Route, route } from '../route.js'
-import { type Exec, ExecBook, type ExecSpec } from './exec-book.js'
+import { type ApiRoute, type DockerApiDeps, empty, hijack, json, route } from '../route.js'
+import { type ExecInstance, ExecRegistry, type ExecSpec } from './exec-registry.js'
 import type { ContainerFinder } from './finder.js'
 import { contentTypeOf, framed } from './frames.js'
-import type { Container } from './identity.js'
+import type { ApiContainer } from './identity.js'
 
 const createBody = struct({
   AttachStdin: boolean,
@@ -37,8 +37,8 @@ interface Attached {
   write(stream: 'stdout' | 'stderr', data: Uint8Array): Promise<void>
 }
 
-export function execRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonly Route[] {
-  const book = new ExecBook()
+export function execRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonly ApiRoute[] {
+  const registry = new ExecRegistry()
   return [
     route('POST /containers/{id}/exec', async (request) => {
       const body = await request.body(createBody)
@@ -46,11 +46,11 @@ export function execRoutes(deps: DockerApiDeps, finder: ContainerFinder): readon
       if (!(await deps.rights()).seesValues)
         throw rpcError('PermissionDenied', 'a command in a task needs the role deployer, which the key of this socket lacks')
       const spec = specOf(await finder.find(request), body)
-      return json({ Id: book.add(spec, sizeOf(body.ConsoleSize) ?? firstSize).id }, 201)
+      return json({ Id: registry.add(spec, sizeOf(body.ConsoleSize) ?? firstSize).id }, 201)
     }),
     route('POST /exec/{id}/start', async ({ ref, body, signal, minor }) => {
       const { Detach, Tty: isRaw = false, ConsoleSize } = await body(startBody)
-      const exec = book.get(ref)
+      const exec = registry.get(ref)
       if (exec.state !== 'created')
         throw new DockerError(
           409,
@@ -69,19 +69,19 @@ export function execRoutes(deps: DockerApiDeps, finder: ContainerFinder): readon
       })
     }),
     route('POST /exec/{id}/resize', async ({ ref, query }) => {
-      const exec = book.get(ref)
+      const exec = registry.get(ref)
       const sides = [query.text('h'), query.text('w')]
       if (!sides.every((side) => /^\d{1,10}$/.test(side))) throw badRequest('invalid resize: h and w must be whole numbers')
       exec.size = sizeOf(sides.map(Number)) ?? exec.size
       exec.resized?.()
       return empty()
     }),
-    route('GET /exec/{id}/json', async ({ ref }) => json(present(book.get(ref)))),
+    route('GET /exec/{id}/json', async ({ ref }) => json(present(registry.get(ref)))),
   ]
 }
 
 /** @throws {DockerError} 400, 409, 501 */
-function specOf({ id, state, task }: Container, body: Read<typeof createBody>): ExecSpec {
+function specOf({ id, state, task }: ApiContainer, body: Read<typeof createBody>): ExecSpec {
   const { Cmd: command = [], Env = [], User: user, WorkingDir: workingDir } = body
   if (command.length === 0) throw badRequest('No exec command specified')
   if (body.Privileged)
@@ -116,7 +116,7 @@ function sizeOf([rows = 0, columns = 0]: readonly number[] = []): TerminalSize |
  */
 async function start(
   { cluster }: DockerApiDeps,
-  exec: Exec,
+  exec: ExecInstance,
   client: Promise<Attached | undefined>,
   signal: AbortSignal,
 ): Promise<{ readonly ended: Promise<void> }> {
@@ -172,7 +172,7 @@ async function start(
   return { ended }
 }
 
-function rejectionOf(error: unknown, { container }: Exec): unknown {
+function rejectionOf(error: unknown, { container }: ExecInstance): unknown {
   const isGone =
     isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') ||
     (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'task is not running')
@@ -184,7 +184,7 @@ function written(output: Writable, data: Uint8Array, signal: AbortSignal): Promi
   return abortable(new Promise((resolve) => output.write(data, () => resolve())), signal, 'exec')
 }
 
-function present({ id, container, command, settings, attached, hasTerminal, state, exitCode }: Exec) {
+function present({ id, container, command, settings, attached, hasTerminal, state, exitCode }: ExecInstance) {
   const [entrypoint, ...rest] = command
   return {
     ID: id,

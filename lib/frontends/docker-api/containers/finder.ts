@@ -4,8 +4,8 @@ import { DockerError } from '../errors.js'
 import type { ApiRequest, DockerApiDeps } from '../route.js'
 import { serviceTranslatorOf } from '../services/service-translator.js'
 import { listTasks } from '../services/tasks.js'
-import { meant } from './choose.js'
-import { type Container, containerOf } from './identity.js'
+import { resolveContainerRef } from './choose.js'
+import { type ApiContainer, containerOf } from './identity.js'
 
 export class ContainerFinder {
   readonly #deps: DockerApiDeps
@@ -16,7 +16,7 @@ export class ContainerFinder {
     this.#deps = deps
   }
 
-  all(): Promise<readonly Container[]> {
+  all(): Promise<readonly ApiContainer[]> {
     const deps = this.#deps
     return deps.reads.get('containers', async () => {
       const [tasks, services] = await Promise.all([listTasks(deps), serviceTranslatorOf(deps).list()])
@@ -28,9 +28,9 @@ export class ContainerFinder {
   }
 
   /** @throws {DockerError} 400, 404 */
-  async find({ ref, call }: Pick<ApiRequest, 'ref' | 'call'>): Promise<Container> {
+  async find({ ref, call }: Pick<ApiRequest, 'ref' | 'call'>): Promise<ApiContainer> {
     const listed = this.#listed.get(ref)
-    if (listed === undefined) return meant(await this.all(), ref)
+    if (listed === undefined) return resolveContainerRef(await this.all(), ref)
     const task = await this.#deps.cluster.tasks.get(listed, call).catch(unlessGone)
     const container = task && containerOf(task, await serviceTranslatorOf(this.#deps).find(task.service))
     if (container === undefined) throw new DockerError(404, `No such container: ${ref}`)

@@ -9,7 +9,7 @@ import { dockerTaskName } from '../services/present-task.js'
 import { containerIdOf, dockerTaskId } from '../services/task-id.js'
 import { type ContainerState, stateOf } from './state.js'
 
-export interface Container {
+export interface ApiContainer {
   readonly id: string
   readonly name: string
   readonly state: ContainerState
@@ -21,7 +21,7 @@ export interface Container {
   readonly showsDigest: boolean
 }
 
-export function containerOf(task: Task, translated: TranslatedService | undefined): Container | undefined {
+export function containerOf(task: Task, translated: TranslatedService | undefined): ApiContainer | undefined {
   const [state, service] = [stateOf(task), translated?.service]
   if (state === undefined || task.node === undefined) return undefined
   const template = (task.current ? service?.spec : (service?.previous ?? service?.spec))?.task ?? {}
@@ -30,7 +30,7 @@ export function containerOf(task: Task, translated: TranslatedService | undefine
   return { id: containerIdOf(task), name: dockerTaskName(task, translated), state, task, service, template, showsDigest }
 }
 
-export function labelsOf({ name, task, service, template }: Container): Readonly<Record<string, string>> {
+export function labelsOf({ name, task, service, template }: ApiContainer): Readonly<Record<string, string>> {
   const stack = service?.spec.labels?.[stackLabel]
   return {
     ...(stack !== undefined && { [stackLabel]: stack }),

@@ -1,7 +1,7 @@
 /** The parameters of a request for logs, and the bytes of a line. Pure. */
 import type { LogLine } from '../../../protocol/contract/insight/logs.js'
 import { badRequest } from '../errors.js'
-import type { Query } from '../query.js'
+import type { QueryParams } from '../query.js'
 import { framed } from './frames.js'
 
 export interface DockerLogQuery {
@@ -17,7 +17,7 @@ export interface DockerLogQuery {
 }
 
 /** @throws {DockerError} 400 */
-export function logQueryOf(query: Query): DockerLogQuery {
+export function logQueryOf(query: QueryParams): DockerLogQuery {
   const streams = (['stdout', 'stderr'] as const).filter((name) => query.flag(name))
   if (streams.length === 0) throw badRequest('Bad parameters: you must choose at least one stream')
   const [tail, since] = [query.text('tail'), query.time('since')]

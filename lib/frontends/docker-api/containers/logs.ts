@@ -4,7 +4,7 @@ import { pause } from '../../../base/pause.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import type { LogLine } from '../../../protocol/contract/insight/logs.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import { type ApiRequest, type ApiResponse, type DockerApiDeps, type Route, route, stream } from '../route.js'
+import { type ApiRequest, type ApiResponse, type ApiRoute, type DockerApiDeps, route, stream } from '../route.js'
 import { serviceTranslatorOf } from '../services/service-translator.js'
 import { dockerTaskId } from '../services/task-id.js'
 import { findTask } from '../services/tasks.js'
@@ -26,7 +26,7 @@ interface Source {
   detailsOf(line: LogLine): string | undefined | Promise<string | undefined>
 }
 
-export function logRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonly Route[] {
+export function logRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonly ApiRoute[] {
   const { tasks, services } = deps.cluster
   return [
     route('GET /containers/{id}/logs', async (request) => {

@@ -4,7 +4,7 @@ import type { Mount } from '../../../model/data/mount.js'
 import { isFailing, isUnready } from '../../../model/spec/health.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import { displayImage } from '../service-spec/container-fields.js'
-import { type Container, labelsOf } from './identity.js'
+import { type ApiContainer, labelsOf } from './identity.js'
 
 export interface ContainerNetworkInfo {
   readonly address: string | undefined
@@ -14,7 +14,7 @@ export interface ContainerNetworkInfo {
 
 const never = '0001-01-01T00:00:00Z'
 
-export function summaryOf(container: Container, info: ContainerNetworkInfo, nowMs: number) {
+export function summaryOf(container: ApiContainer, info: ContainerNetworkInfo, nowMs: number) {
   const { id, name, state, task } = container
   return {
     Id: id,
@@ -35,7 +35,7 @@ export function summaryOf(container: Container, info: ContainerNetworkInfo, nowM
   }
 }
 
-export function detailsOf(container: Container, info: ContainerNetworkInfo) {
+export function detailsOf(container: ApiContainer, info: ContainerNetworkInfo) {
   const { id, name, task, template } = container
   const { container: settings = {}, env = {}, resources, stopGraceMs } = template
   const [path = '', ...args] = argsOf(container)
@@ -88,21 +88,21 @@ export function detailsOf(container: Container, info: ContainerNetworkInfo) {
   }
 }
 
-export function imageOf({ task: { image }, template, showsDigest }: Container): string {
+export function imageOf({ task: { image }, template, showsDigest }: ApiContainer): string {
   const name = image === undefined || image.startsWith('sha256:') ? displayImage(template) : image
   return showsDigest ? name : name.replace(/@.*/, '')
 }
 
-export function imageIdOf({ task, template }: Container): string {
+export function imageIdOf({ task, template }: ApiContainer): string {
   return /sha256:\w+$/.exec(task.image ?? template.image ?? '')?.[0] ?? ''
 }
 
 /** The cluster does not know whether an image has a check of its own. */
-export function hasHealthCheck({ template: { health } }: Container): boolean {
+export function hasHealthCheck({ template: { health } }: ApiContainer): boolean {
   return (health?.command ?? health?.http ?? health?.tcp) !== undefined
 }
 
-export function healthOf(container: Container): 'starting' | 'healthy' | 'unhealthy' | 'none' {
+export function healthOf(container: ApiContainer): 'starting' | 'healthy' | 'unhealthy' | 'none' {
   const { state, task } = container
   if (state !== 'running' || !hasHealthCheck(container)) return 'none'
   if (task.observed === 'starting') return 'starting'
@@ -110,13 +110,13 @@ export function healthOf(container: Container): 'starting' | 'healthy' | 'unheal
 }
 
 /** By name. */
-export function networksOf({ template: { container, networks = [] } }: Container): readonly string[] {
+export function networksOf({ template: { container, networks = [] } }: ApiContainer): readonly string[] {
   if (container?.networkMode !== undefined) return [container.networkMode]
   return networks.length === 0 ? ['default'] : networks
 }
 
 /** As in Swarm, a port in ingress mode belongs to the service, and only a port in host mode to the container. */
-export function portsOf({ state, service }: Container) {
+export function portsOf({ state, service }: ApiContainer) {
   return (state === 'running' ? (service?.ports ?? []) : []).flatMap(
     ({ mode, published, target = published, protocol, address }) =>
       mode === 'host' && published && target
@@ -125,7 +125,7 @@ export function portsOf({ state, service }: Container) {
   )
 }
 
-export function mountsOf({ template: { mounts = [] } }: Container) {
+export function mountsOf({ template: { mounts = [] } }: ApiContainer) {
   return mounts.map((mount: Mount) => ({
     Type: mount.type === 'files' ? 'bind' : mount.type,
     ...(mount.type === 'volume' && { Name: mount.source ?? '', Driver: mount.driver ?? 'local' }),
@@ -148,11 +148,11 @@ export function durationText(ms: number): string {
   return days < 730 ? `${Math.floor(days / 30)} months` : `${Math.floor(days / 365)} years`
 }
 
-function argsOf({ template: { container, command = [] } }: Container): readonly string[] {
+function argsOf({ template: { container, command = [] } }: ApiContainer): readonly string[] {
   return [...(container?.entrypoint ?? []), ...command]
 }
 
-function statusOf(container: Container, nowMs: number): string {
+function statusOf(container: ApiContainer, nowMs: number): string {
   const { state, task } = container
   const since = durationText(nowMs - task.updatedAt.getTime())
   if (state === 'exited') return `Exited (${task.exitCode ?? 0}) ${since} ago`
@@ -162,7 +162,7 @@ function statusOf(container: Container, nowMs: number): string {
 }
 
 /** The cluster keeps only the time of a task's last state, so a task that has ended shows its creation as its start. */
-function stateDetailsOf(container: Container) {
+function stateDetailsOf(container: ApiContainer) {
   const { state, task } = container
   const health = healthOf(container)
   return {
@@ -181,7 +181,7 @@ function stateDetailsOf(container: Container) {
   }
 }
 
-function endpointsOf(container: Container, { address, networks }: ContainerNetworkInfo) {
+function endpointsOf(container: ApiContainer, { address, networks }: ContainerNetworkInfo) {
   const IPAddress = container.template.container?.networkMode === undefined ? (address ?? '') : ''
   return Object.fromEntries(
     networksOf(container).map((name) => [

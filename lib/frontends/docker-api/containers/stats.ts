@@ -1,12 +1,12 @@
 /** `GET /containers/{id}/stats`. */
 
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { isSkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { UnitStats } from '../../../model/tasks/task-io.js'
-import { type DockerApiDeps, json, type Route, route, stream } from '../route.js'
+import { type ApiRoute, type DockerApiDeps, json, route, stream } from '../route.js'
 import type { ContainerFinder } from './finder.js'
-import type { Container } from './identity.js'
+import type { ApiContainer } from './identity.js'
 
 /** `docker stats` opens a stream for every container. More measurements at once would exceed a link's limit on open streams. */
 const measurementsMax = 32
@@ -20,8 +20,8 @@ interface Sample {
   readonly elapsedNanos: number
 }
 
-export function statsRoute({ cluster, clock, reads }: DockerApiDeps, finder: ContainerFinder): Route {
-  const limit = limited(measurementsMax)
+export function statsRoute({ cluster, clock, reads }: DockerApiDeps, finder: ContainerFinder): ApiRoute {
+  const limit = limitConcurrency(measurementsMax)
   return route('GET /containers/{id}/stats', async (request) => {
     const { query, signal } = request
     const container = await finder.find(request)
@@ -67,7 +67,12 @@ function after({ atMs, usedNanos, elapsedNanos }: Sample, cpus: number, nowMs: n
   return { atMs: nowMs, usedNanos: usedNanos + Math.round(cpus * nanos), elapsedNanos: elapsedNanos + nanos }
 }
 
-function statsOf({ id, name }: Container, stats: UnitStats | undefined, [before, now]: readonly [Sample, Sample], cores: number) {
+function statsOf(
+  { id, name }: ApiContainer,
+  stats: UnitStats | undefined,
+  [before, now]: readonly [Sample, Sample],
+  cores: number,
+) {
   const timeOf = ({ atMs }: Sample): string => (stats ? new Date(atMs).toISOString() : '0001-01-01T00:00:00Z')
   const cpuOf = ({ usedNanos, elapsedNanos }: Sample) => ({
     cpu_usage: { total_usage: usedNanos },

@@ -9,7 +9,7 @@ export const bodyBytesMax = 4 * 1024 ** 2
 /** For all bodies that are arriving. Without it, slow senders could each hold `bodyBytesMax`. */
 const arrivingBytesMax = 64 * 1024 ** 2
 
-export class Bodies {
+export class BodyReader {
   #arrivingBytes = 0
 
   /**

@@ -8,8 +8,8 @@ import { releaseVersion } from '../../../base/version.js'
 import { DockerError, dockerErrorOf } from '../errors.js'
 import { apiMinor } from '../meta.js'
 import { withoutValues } from '../rights.js'
-import type { ApiResponse, DockerApiDeps, Route } from '../route.js'
-import { Bodies } from './body.js'
+import type { ApiResponse, ApiRoute, DockerApiDeps } from '../route.js'
+import { BodyReader } from './body.js'
 import { routerOf } from './router.js'
 
 /** A client that takes nothing of a response for this long loses its connection. Streams hold no backlog, so they may wait. */
@@ -22,9 +22,9 @@ const ownHeaders = new Map([
   ['Server', `skein/${releaseVersion}`],
 ])
 
-export function serveRequests(server: Server, deps: DockerApiDeps, routes: readonly Route[]): void {
+export function serveRequests(server: Server, deps: DockerApiDeps, routes: readonly ApiRoute[]): void {
   const find = routerOf(routes)
-  const bodies = new Bodies()
+  const bodies = new BodyReader()
 
   async function exchange(request: IncomingMessage, response: ServerResponse, upgraded?: Duplex): Promise<void> {
     // From Node 26 on, the body of a request for an upgrade arrives as that of any other.

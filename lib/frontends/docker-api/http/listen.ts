@@ -19,7 +19,7 @@ export interface DockerApiTls {
   readonly ca: string | Uint8Array
 }
 
-export interface Listener {
+export interface ApiListener {
   /** As in DOCKER_HOST. */
   readonly host: string
   /** Also closes open connections. */
@@ -35,7 +35,7 @@ const pathBytesMax = process.platform === 'linux' ? 107 : 103
 const limits = { headersTimeout: 30_000, requestTimeout: 60_000, keepAliveTimeout: 120_000, maxHeaderSize: 64 * 1024 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_PORT_IN_USE */
-export async function listenOnSocket(path: string, serve: Serve): Promise<Listener> {
+export async function listenOnSocket(path: string, serve: Serve): Promise<ApiListener> {
   rejectOnWindows('serving on a Unix socket')
   const server = createServer(limits)
   const close = prepare(server, serve)
@@ -69,7 +69,7 @@ export async function listenOnSocket(path: string, serve: Serve): Promise<Listen
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_PORT_IN_USE */
-export async function listenOnPort(listen: string, tls: DockerApiTls, serve: Serve): Promise<Listener> {
+export async function listenOnPort(listen: string, tls: DockerApiTls, serve: Serve): Promise<ApiListener> {
   const server = await createTlsServer(tls)
   const stop = prepare(server, serve)
   try {

@@ -1,15 +1,15 @@
 /** Finds the route of a request. Any version prefix is accepted, because a refused one breaks tools that never negotiate. Pure. */
 import { badRequest, DockerError } from '../errors.js'
 import { apiMinor } from '../meta.js'
-import { Query } from '../query.js'
-import type { ApiRequest, Route } from '../route.js'
+import { QueryParams } from '../query.js'
+import type { ApiRequest, ApiRoute } from '../route.js'
 
-export interface Match extends Pick<ApiRequest, 'ref' | 'query' | 'minor'> {
-  readonly route: Route
+export interface ApiRouteMatch extends Pick<ApiRequest, 'ref' | 'query' | 'minor'> {
+  readonly route: ApiRoute
 }
 
 /** The returned function throws a DockerError: 404 for an unknown path, 400 for a malformed one. */
-export function routerOf(routes: readonly Route[]): (method: string, url: string) => Match {
+export function routerOf(routes: readonly ApiRoute[]): (method: string, url: string) => ApiRouteMatch {
   const table = routes.map((route) => {
     const source = route.pattern.replace(/^\*/, '\\S+').replace('{id}', '([^/]+)').replace('{name}', '(.+)')
     return { route, form: new RegExp(`^${source}/?$`) }
@@ -21,7 +21,12 @@ export function routerOf(routes: readonly Route[]): (method: string, url: string
     for (const { route, form } of table) {
       const found = form.exec(requestLine)
       if (found !== null)
-        return { route, ref: decoded(found[1] ?? ''), query: new Query(search), minor: major === '1' ? Number(minor) : apiMinor }
+        return {
+          route,
+          ref: decoded(found[1] ?? ''),
+          query: new QueryParams(search),
+          minor: major === '1' ? Number(minor) : apiMinor,
+        }
     }
     throw new DockerError(404, 'page not found')
   }

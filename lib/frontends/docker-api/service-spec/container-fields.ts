@@ -6,7 +6,7 @@ import { driverOf, isContainer } from '../../../model/nodes/driver-abilities.js'
 import type { HealthCheck } from '../../../model/spec/health.js'
 import type { ServiceSpec, TaskTemplate } from '../../../model/spec/service.js'
 import { unknownTemplates } from '../../../model/tasks/task-templates.js'
-import { converted, defined, type FieldReporter, type Lens, toMs, toNanos, unlessEmpty, withValue } from './field.js'
+import { converted, dropUndefined, type FieldReporter, type Lens, toMs, toNanos, unlessEmpty, withValue } from './field.js'
 import { noteOf } from './note.js'
 import type { DockerContainer, DockerFile } from './shape.js'
 
@@ -96,13 +96,17 @@ export const healthcheck: Lens<Of<'Healthcheck'>> = {
   show({ task: { health = {} } }) {
     const times = timeKeys.map((key) => [key, toNanos(health[healthTimes[key]] ?? 0) || undefined] as const)
     const Test = health.disabled ? ['NONE'] : health.command && ['CMD', ...health.command]
-    return unlessEmpty(defined({ Test, ...Object.fromEntries(times), Retries: health.retries }))
+    return unlessEmpty(dropUndefined({ Test, ...Object.fromEntries(times), Retries: health.retries }))
   },
   apply(spec, sent = {}, reporter) {
     const { http, tcp, reportOnly } = spec.task.health ?? {}
-    const probe = sent.Test === undefined ? defined({ http, tcp }) : probeOf(sent.Test, reporter)
+    const probe = sent.Test === undefined ? dropUndefined({ http, tcp }) : probeOf(sent.Test, reporter)
     const times = timeKeys.map((key) => [healthTimes[key], toMs(sent[key] ?? 0, reporter) || undefined] as const)
-    return withValue(spec, 'task.health', defined({ ...probe, ...Object.fromEntries(times), retries: sent.Retries, reportOnly }))
+    return withValue(
+      spec,
+      'task.health',
+      dropUndefined({ ...probe, ...Object.fromEntries(times), retries: sent.Retries, reportOnly }),
+    )
   },
 }
 
@@ -129,8 +133,8 @@ export const privileges: Lens<Of<'Privileges'>> = {
     const seccomp = after('seccomp')
     const custom = { Mode: 'custom', Profile: Buffer.from(seccomp ?? '').toString('base64') } as const
     return unlessEmpty(
-      defined({
-        SELinuxContext: unlessEmpty(defined({ Disable: after('label', 'disable') === '' || undefined, ...labels })),
+      dropUndefined({
+        SELinuxContext: unlessEmpty(dropUndefined({ Disable: after('label', 'disable') === '' || undefined, ...labels })),
         Seccomp: seccomp === undefined ? undefined : seccomp === 'unconfined' ? ({ Mode: seccomp } as const) : custom,
         AppArmor: after('apparmor') === undefined ? undefined : ({ Mode: 'disabled' } as const),
         NoNewPrivileges: after('no-new-privileges') !== undefined || undefined,
@@ -170,7 +174,7 @@ function useOf(name: string, { Name, UID, GID, Mode = defaultFileMode }: DockerF
     /^\d*$/.test(id) ? Number(id) : reject(`the owner of ${name} must be a number`),
   )
   const mode = Mode & 0o777
-  return defined({
+  return dropUndefined({
     target: Name === name ? undefined : Name,
     uid: uid || undefined,
     gid: gid || undefined,

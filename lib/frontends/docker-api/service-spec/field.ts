@@ -26,24 +26,24 @@ export interface Lens<Value> extends Comparison {
   apply(spec: ServiceSpec, sent: Value | undefined, reporter: FieldReporter): ServiceSpec
 }
 
-export interface Field extends Lens<unknown> {
+export interface DockerField extends Lens<unknown> {
   /** The keys that lead to the field in Docker's spec, joined by dots. */
   readonly path: string
 }
 
 /** The type at a dotted path, or `never` if there is no such path. */
-export type At<T, Path extends string> = Path extends `${infer Key}.${infer Rest}`
-  ? At<At<T, Key>, Rest>
+export type TypeAtPath<T, Path extends string> = Path extends `${infer Key}.${infer Rest}`
+  ? TypeAtPath<TypeAtPath<T, Key>, Rest>
   : Path extends keyof T
     ? NonNullable<T[Path]>
     : never
 
-export function field<Path extends string>(path: Path, lens: Lens<At<DockerSpec, Path>>): Field {
+export function field<Path extends string>(path: Path, lens: Lens<TypeAtPath<DockerSpec, Path>>): DockerField {
   return { path, ...lens }
 }
 
 /** Converts one value. Undefined leaves the field out. */
-export interface Codec<Theirs, Ours> extends Comparison {
+export interface FieldCodec<Theirs, Ours> extends Comparison {
   read(sent: Theirs, reporter: FieldReporter): Ours | undefined
   write(value: Ours): Theirs | undefined
 }
@@ -51,11 +51,11 @@ export interface Codec<Theirs, Ours> extends Comparison {
 /** A Docker field that stands for the one field of skein at `path`. */
 export function converted<Path extends string, Theirs>(
   path: Path,
-  { read, write, ...comparison }: Codec<Theirs, At<ServiceSpec, Path>>,
+  { read, write, ...comparison }: FieldCodec<Theirs, TypeAtPath<ServiceSpec, Path>>,
 ): Lens<Theirs> {
   return {
     show(spec) {
-      const value = valueAt(spec, path) as At<ServiceSpec, Path> | undefined
+      const value = valueAt(spec, path) as TypeAtPath<ServiceSpec, Path> | undefined
       return value === undefined || isEmpty(value) ? undefined : write(value)
     },
     apply: (spec, sent, reporter) => withValue(spec, path, sent === undefined ? sent : read(sent, reporter)),
@@ -64,8 +64,8 @@ export function converted<Path extends string, Theirs>(
 }
 
 /** A field that has the same value on both sides. Zero, false and empty values are the defaults of both. */
-export function same<Path extends string>(path: Path): Lens<At<ServiceSpec, Path>> {
-  const unlessZero = (value: At<ServiceSpec, Path>) => value || undefined
+export function same<Path extends string>(path: Path): Lens<TypeAtPath<ServiceSpec, Path>> {
+  const unlessZero = (value: TypeAtPath<ServiceSpec, Path>) => value || undefined
   return converted(path, { read: unlessZero, write: unlessZero })
 }
 
@@ -74,7 +74,7 @@ export function asSet<Value>(lens: Lens<Value>): Lens<Value> {
 }
 
 /** A field that skein has no setting for. Only the note keeps it. */
-export function unsupported<Value>(object: (sent: Value, reporter: FieldReporter) => void): Lens<Value> {
+export function unsupportedField<Value>(object: (sent: Value, reporter: FieldReporter) => void): Lens<Value> {
   return {
     show: () => undefined,
     apply(spec, sent, reporter) {
@@ -110,7 +110,7 @@ function isEmpty(value: unknown): boolean {
 }
 
 /** Drops the keys whose value is undefined. */
-export function defined<T extends object>(value: T): { [Key in keyof T]?: Exclude<T[Key], undefined> } {
+export function dropUndefined<T extends object>(value: T): { [Key in keyof T]?: Exclude<T[Key], undefined> } {
   return Object.fromEntries(Object.entries(value).filter(([, each]) => each !== undefined)) as never
 }
 

@@ -3,29 +3,31 @@
  * Rows are applied in this order: the image and the mode decide what later rows may set.
  */
 import * as container from './container-fields.js'
-import { asSet, type Codec, converted, type Field, field, same, toMs, toNanos, unsupported } from './field.js'
+import { asSet, converted, type DockerField, type FieldCodec, field, same, toMs, toNanos, unsupportedField } from './field.js'
 import { mounts } from './mounts.js'
 import { endpointMode, networks, ports } from './network-fields.js'
 import * as policy from './policy-fields.js'
 
-const cpus: Codec<number, number> = { read: (nanos) => nanos / 1e9, write: (count) => Math.round(count * 1e9) }
-const duration: Codec<number, number> = { read: toMs, write: toNanos }
+const cpus: FieldCodec<number, number> = { read: (nanos) => nanos / 1e9, write: (count) => Math.round(count * 1e9) }
+const duration: FieldCodec<number, number> = { read: toMs, write: toNanos }
 /** For Docker, -1 means no limit. */
-const limit: Codec<number, number> = { read: (count) => (count > 0 ? count : undefined), write: (count) => count }
-const noSwap = unsupported<number>((_sent, { warn }) => warn('ignored; the memory limit of a task includes its swap'))
+const limit: FieldCodec<number, number> = { read: (count) => (count > 0 ? count : undefined), write: (count) => count }
+const noSwap = unsupportedField<number>((_sent, { warn }) => warn('ignored; the memory limit of a task includes its swap'))
 
-export const fields: readonly Field[] = [
+export const dockerFields: readonly DockerField[] = [
   field('Name', same('name')),
   field('Labels', same('labels')),
   field('Mode', policy.mode),
   field(
     'TaskTemplate.Runtime',
-    unsupported((runtime, { reject }) => runtime === 'container' || reject(`skein runs no ${runtime}; only container is known`)),
+    unsupportedField(
+      (runtime, { reject }) => runtime === 'container' || reject(`skein runs no ${runtime}; only container is known`),
+    ),
   ),
   // The route compares this counter, and restarts the tasks.
   field(
     'TaskTemplate.ForceUpdate',
-    unsupported(() => undefined),
+    unsupportedField(() => undefined),
   ),
 
   field('TaskTemplate.ContainerSpec.Image', container.image),
@@ -54,7 +56,9 @@ export const fields: readonly Field[] = [
   field('TaskTemplate.ContainerSpec.Configs', container.configs),
   field(
     'TaskTemplate.ContainerSpec.Isolation',
-    unsupported((isolation, { reject }) => isolation === 'hyperv' && reject('skein cannot isolate a task in a virtual machine')),
+    unsupportedField(
+      (isolation, { reject }) => isolation === 'hyperv' && reject('skein cannot isolate a task in a virtual machine'),
+    ),
   ),
   field('TaskTemplate.ContainerSpec.Sysctls', same('task.container.sysctls')),
   field('TaskTemplate.ContainerSpec.CapabilityAdd', asSet(same('task.container.capAdd'))),
@@ -79,13 +83,13 @@ export const fields: readonly Field[] = [
   // The route warns if a node has another platform.
   field(
     'TaskTemplate.Placement.Platforms',
-    unsupported(() => undefined),
+    unsupportedField(() => undefined),
   ),
   field('TaskTemplate.RestartPolicy', policy.restartPolicy),
 
   field('TaskTemplate.Networks', networks),
   field('EndpointSpec.Ports', ports),
   field('EndpointSpec.Mode', endpointMode),
-  field('UpdateConfig', policy.pace('update')),
-  field('RollbackConfig', policy.pace('rollback')),
+  field('UpdateConfig', policy.updateConfig('update')),
+  field('RollbackConfig', policy.updateConfig('rollback')),
 ]

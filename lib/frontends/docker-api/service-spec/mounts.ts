@@ -1,7 +1,7 @@
 /** Translates mounts. Pure. */
 import { posix } from 'node:path'
 import { type Mount, tmpfsOptionForm } from '../../../model/data/mount.js'
-import { defined, type FieldReporter, type Lens, unlessEmpty, withValue } from './field.js'
+import { dropUndefined, type FieldReporter, type Lens, unlessEmpty, withValue } from './field.js'
 import { hasSameTarget } from './preserve-mounts.js'
 import type { DockerMount } from './shape.js'
 
@@ -24,7 +24,7 @@ function withOwnSettings(mount: Mount, old: readonly Mount[]): Mount {
     (each) => each.type === mount.type && posix.resolve('/', each.source ?? '') === posix.resolve('/', mount.source ?? ''),
   )
   const { shared, external, createSource } = (was ?? {}) as Partial<Record<'shared' | 'external' | 'createSource', boolean>>
-  return { ...mount, ...defined({ shared, external, createSource: createSource || undefined }) }
+  return { ...mount, ...dropUndefined({ shared, external, createSource: createSource || undefined }) }
 }
 
 function showMount(mount: Mount): DockerMount | undefined {
@@ -34,19 +34,19 @@ function showMount(mount: Mount): DockerMount | undefined {
       return undefined
     case 'bind': {
       const BindOptions = unlessEmpty(
-        defined({ Propagation: mount.propagation, CreateMountpoint: mount.createSource || undefined }),
+        dropUndefined({ Propagation: mount.propagation, CreateMountpoint: mount.createSource || undefined }),
       )
-      return defined({ Type: mount.type, Source: mount.source, ...common, BindOptions })
+      return dropUndefined({ Type: mount.type, Source: mount.source, ...common, BindOptions })
     }
     case 'volume': {
-      const DriverConfig = unlessEmpty(defined({ Name: mount.driver, Options: unlessEmpty(mount.driverOptions) }))
-      const options = defined({ NoCopy: mount.noCopy || undefined, Labels: unlessEmpty(mount.labels), DriverConfig })
-      return defined({ Type: mount.type, Source: mount.source, ...common, VolumeOptions: unlessEmpty(options) })
+      const DriverConfig = unlessEmpty(dropUndefined({ Name: mount.driver, Options: unlessEmpty(mount.driverOptions) }))
+      const options = dropUndefined({ NoCopy: mount.noCopy || undefined, Labels: unlessEmpty(mount.labels), DriverConfig })
+      return dropUndefined({ Type: mount.type, Source: mount.source, ...common, VolumeOptions: unlessEmpty(options) })
     }
     case 'tmpfs': {
       const Options = unlessEmpty(mount.options?.map((option) => option.split('=')))
-      const options = defined({ SizeBytes: mount.sizeBytes, Mode: mount.mode || undefined, Options })
-      return defined({ Type: mount.type, ...common, TmpfsOptions: unlessEmpty(options) })
+      const options = dropUndefined({ SizeBytes: mount.sizeBytes, Mode: mount.mode || undefined, Options })
+      return dropUndefined({ Type: mount.type, ...common, TmpfsOptions: unlessEmpty(options) })
     }
   }
 }
@@ -59,13 +59,13 @@ function readMount(mount: DockerMount, { warn, reject }: FieldReporter): Mount {
       if (flags.NonRecursive || flags.ReadOnlyForceRecursive)
         reject(`skein cannot keep the mounts below ${source} hidden or read-only; mount each directory by itself`)
       if (flags.ReadOnlyNonRecursive) warn(`the engine decides whether the mounts below ${source} are read-only`)
-      return { type, source: source ?? '', target, ...defined({ readOnly, propagation, createSource }) }
+      return { type, source: source ?? '', target, ...dropUndefined({ readOnly, propagation, createSource }) }
     }
     case 'volume': {
       const { NoCopy: noCopy, Labels: labels, Subpath, DriverConfig } = mount.VolumeOptions ?? {}
       if (Subpath !== undefined) reject(`skein mounts only whole volumes; use a separate volume for ${target}`)
       const { Name: driver, Options: driverOptions } = DriverConfig ?? {}
-      return { type, target, ...defined({ source, readOnly, noCopy, labels, driver, driverOptions }) }
+      return { type, target, ...dropUndefined({ source, readOnly, noCopy, labels, driver, driverOptions }) }
     }
     case 'tmpfs': {
       const { SizeBytes: sizeBytes, Mode: mode, Options = [] } = mount.TmpfsOptions ?? {}
@@ -73,7 +73,7 @@ function readMount(mount: DockerMount, { warn, reject }: FieldReporter): Mount {
       const options = Options.map((option) => option.join('=')).filter((option) => !/^no(?:exec|suid|dev)$/.test(option))
       const unknown = options.find((option) => !tmpfsOptionForm.test(option))
       if (unknown !== undefined) reject(`skein does not know the option ${unknown} of the tmpfs at ${target}`)
-      return { type, target, ...defined({ readOnly, sizeBytes, mode, options: unlessEmpty(options) }) }
+      return { type, target, ...dropUndefined({ readOnly, sizeBytes, mode, options: unlessEmpty(options) }) }
     }
     default:
       return reject(`skein has no mounts of type ${type}; use a volume, a bind or a tmpfs for ${target}`)

@@ -3,7 +3,7 @@
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { isWildcard, type Port } from '../../../model/traffic/port.js'
 import { parsePorts } from '../../../model/traffic/short-ports.js'
-import { defined, type Lens, unlessEmpty, withValue } from './field.js'
+import { dropUndefined, type Lens, unlessEmpty, withValue } from './field.js'
 import type { DockerPort, DockerTemplate } from './shape.js'
 
 /** Docker's ports have no address, and its clients print each ingress port as `*:PORT`. That is untrue of a port on one address. */
@@ -12,7 +12,13 @@ export function showPublishedPort(port: Port): DockerPort {
 }
 
 export function showPort({ name, protocol = 'tcp', target, published, mode = 'ingress' }: Port): DockerPort {
-  return defined({ Name: name, Protocol: protocol, TargetPort: target, PublishedPort: published || undefined, PublishMode: mode })
+  return dropUndefined({
+    Name: name,
+    Protocol: protocol,
+    TargetPort: target,
+    PublishedPort: published || undefined,
+    PublishMode: mode,
+  })
 }
 
 function portsOf({ ports = [] }: ServiceSpec): readonly Port[] {
@@ -57,7 +63,7 @@ export const ports: Lens<readonly DockerPort[]> = {
           proxyProtocol,
         } = alike.find((each) => each.published === published) ?? alike[0] ?? {}
         const unusual = { protocol: protocol === 'tcp' ? undefined : protocol, mode: mode === 'host' ? mode : undefined }
-        return [defined({ name, target, published, ...unusual, address, balance, proxyProtocol })]
+        return [dropUndefined({ name, target, published, ...unusual, address, balance, proxyProtocol })]
       },
     )
     return withValue(spec, 'ports', [...next, ...old.filter((port) => !isVisible(port))])
@@ -72,7 +78,7 @@ export const networks: Lens<NonNullable<DockerTemplate['Networks']>> = {
   show({ task: { networks: names = [], container: { networkMode, aliases = {} } = {} } }) {
     if (networkMode !== undefined) return [{ Target: networkMode }]
     const aliasesOn = (name: string) => (Object.hasOwn(aliases, name) ? unlessEmpty(aliases[name]) : undefined)
-    return unlessEmpty(names.map((name) => defined({ Target: name, Aliases: aliasesOn(name) })))
+    return unlessEmpty(names.map((name) => dropUndefined({ Target: name, Aliases: aliasesOn(name) })))
   },
   apply(spec, sent = [], { warn, reject }) {
     const networkMode = sent.find(({ Target }) => Target === 'host' || Target === 'none')?.Target

@@ -3,15 +3,15 @@ import * as decode from '../decode.js'
 import { rpcError } from '../errors.js'
 
 /** Takes undefined for an absent field, and returns undefined for a field that Go omits. @throws {DockerError} 400 */
-export type Reader<T> = (value: unknown, path: string) => T | undefined
-export type Read<R> = R extends Reader<infer T> ? T : never
+export type OmitEmptyReader<T> = (value: unknown, path: string) => T | undefined
+export type Read<R> = R extends OmitEmptyReader<infer T> ? T : never
 
 /** Keeps a zero, as a pointer does in Go. */
-function pointer<T>(read: decode.Reader<T>): Reader<T> {
+function pointer<T>(read: decode.Reader<T>): OmitEmptyReader<T> {
   return (value, path) => (value === undefined ? undefined : read(value, path))
 }
 
-function unlessZero<T>(read: decode.Reader<T>): Reader<T> {
+function unlessZero<T>(read: decode.Reader<T>): OmitEmptyReader<T> {
   return (value, path) => {
     const result = pointer(read)(value, path)
     return !result || (typeof result === 'object' && Object.keys(result).length === 0) ? undefined : result
@@ -24,10 +24,10 @@ export const text = unlessZero(decode.string)
 export const integer = unlessZero(decode.integer)
 export const fraction = unlessZero(decode.float)
 export const flag = unlessZero(decode.boolean)
-export const texts: Reader<readonly string[]> = unlessZero(decode.listOf(decode.string))
-export const textMap: Reader<Readonly<Record<string, string>>> = unlessZero(decode.mapOf(decode.string))
+export const texts: OmitEmptyReader<readonly string[]> = unlessZero(decode.listOf(decode.string))
+export const textMap: OmitEmptyReader<Readonly<Record<string, string>>> = unlessZero(decode.mapOf(decode.string))
 
-export function list<T>(item: Reader<T>): Reader<readonly T[]> {
+export function list<T>(item: OmitEmptyReader<T>): OmitEmptyReader<readonly T[]> {
   return unlessZero((value, path) =>
     decode
       .listOf(item)(value, path)
@@ -35,7 +35,7 @@ export function list<T>(item: Reader<T>): Reader<readonly T[]> {
   )
 }
 
-export function oneOf<const Choice extends string>(...choices: readonly Choice[]): Reader<Choice> {
+export function oneOf<const Choice extends string>(...choices: readonly Choice[]): OmitEmptyReader<Choice> {
   return (value, path) => {
     const choice = text(value, path)?.toLowerCase() as Choice | undefined
     if (choice === undefined || choices.includes(choice)) return choice
@@ -46,14 +46,14 @@ export function oneOf<const Choice extends string>(...choices: readonly Choice[]
   }
 }
 
-export function orElse<T>(read: Reader<T>, absent: NoInfer<T>): Reader<T> {
+export function orElse<T>(read: OmitEmptyReader<T>, absent: NoInfer<T>): OmitEmptyReader<T> {
   return (value, path) => read(value, path) ?? absent
 }
 
 /** The result has its keys in the order of the shape. */
-export function struct<Shape extends Readonly<Record<string, Reader<unknown>>>>(
+export function struct<Shape extends Readonly<Record<string, OmitEmptyReader<unknown>>>>(
   shape: Shape,
-): Reader<{ readonly [Key in keyof Shape]?: Read<Shape[Key]> | undefined }> {
+): OmitEmptyReader<{ readonly [Key in keyof Shape]?: Read<Shape[Key]> | undefined }> {
   const readKeys = decode.struct(Object.fromEntries(Object.keys(shape).map((key) => [key, (value: unknown) => value])))
   return pointer((value, path) => {
     const input = readKeys(value, path)

@@ -9,11 +9,11 @@ import { dayMs } from '../../../model/spec/spec-values.js'
 import { defaultMonitorMs } from '../../../model/tasks/rollout.js'
 import { hasRollouts, type UpdateOrder, type UpdatePolicy } from '../../../model/tasks/rollout-policy.js'
 import { updateOrderOf } from '../../../model/tasks/update-order.js'
-import { type At, converted, defined, type FieldReporter, type Lens, toMs, toNanos, withValue } from './field.js'
-import type { DockerPace, DockerSpec, DockerTemplate } from './shape.js'
+import { converted, dropUndefined, type FieldReporter, type Lens, type TypeAtPath, toMs, toNanos, withValue } from './field.js'
+import type { DockerSpec, DockerTemplate, DockerUpdateConfig } from './shape.js'
 
 /** With `autoscale`, the caller puts the present count into `mode`. */
-export const mode: Lens<At<DockerSpec, 'Mode'>> = {
+export const mode: Lens<TypeAtPath<DockerSpec, 'Mode'>> = {
   show(spec) {
     const { replicas, isGlobal, job } = resolveMode(spec.mode)
     if (isGlobal) return job ? { GlobalJob: {} } : { Global: {} }
@@ -23,7 +23,7 @@ export const mode: Lens<At<DockerSpec, 'Mode'>> = {
   },
   apply(spec, sent = {}, { warn, reject }) {
     if (Object.keys(sent).length > 1) reject('must specify only one service mode')
-    const timing = defined({
+    const timing = dropUndefined({
       schedule: spec.mode?.schedule,
       deadlineMs: spec.mode?.deadlineMs,
       skipOnRollback: spec.mode?.skipOnRollback,
@@ -48,11 +48,11 @@ export const mode: Lens<At<DockerSpec, 'Mode'>> = {
 const restartDefaults = { when: 'any', delayMs: specFields.restart.fields.delayMs.default, attemptsMax: 0, windowMs: 0 } as const
 const attemptsMost = 1_000
 
-export const restartPolicy: Lens<At<DockerTemplate, 'RestartPolicy'>> = {
+export const restartPolicy: Lens<TypeAtPath<DockerTemplate, 'RestartPolicy'>> = {
   show({ restart = {}, mode }) {
     const { when, delayMs, attemptsMax, windowMs } = { ...restartDefaults, ...restart }
     const MaxAttempts = mode?.job ? jobRestart(restart).attemptsMax : attemptsMax
-    return defined({ Condition: when, Delay: toNanos(delayMs), MaxAttempts, Window: toNanos(windowMs) || undefined })
+    return dropUndefined({ Condition: when, Delay: toNanos(delayMs), MaxAttempts, Window: toNanos(windowMs) || undefined })
   },
   apply(spec, { Condition: when = 'any', Delay, MaxAttempts = 0, Window = 0 } = {}, reporter) {
     const delayMs = Delay === undefined ? restartDefaults.delayMs : toMs(Delay, reporter, 365 * dayMs)
@@ -63,7 +63,7 @@ export const restartPolicy: Lens<At<DockerTemplate, 'RestartPolicy'>> = {
     const isOutOfReach = windowMs > 0 && windowMs <= attempts * delayMs
     if (isOutOfReach) reporter.warn(`${attempts} restarts and their delays never fit into Window, so restarts are not limited`)
     const attemptsMax = isOutOfReach ? 0 : attempts
-    const policy = defined({
+    const policy = dropUndefined({
       when: when === 'any' ? undefined : when,
       delayMs: delayMs === restartDefaults.delayMs ? undefined : delayMs,
       // skein's jobs give up by default, and Swarm's do not.
@@ -81,15 +81,15 @@ export const defaultPace = {
   Monitor: toNanos(5_000),
   MaxFailureRatio: 0,
   Order: 'stop-first',
-} as const satisfies DockerPace
+} as const satisfies DockerUpdateConfig
 
 /** Every setting is written out, because skein's defaults differ from Swarm's. Canaries and deadlines stay. */
-export function pace(key: 'update' | 'rollback'): Lens<DockerPace> {
+export function updateConfig(key: 'update' | 'rollback'): Lens<DockerUpdateConfig> {
   return {
     show(spec) {
       if (!hasRollouts(spec)) return undefined
       const policy: UpdatePolicy = spec[key] ?? {}
-      return defined({
+      return dropUndefined({
         Parallelism: policy.parallelism ?? 1,
         Delay: toNanos(policy.delayMs ?? 0) || undefined,
         FailureAction: policy.onFailure ?? specFields[key].fields.onFailure.default,
@@ -111,10 +111,10 @@ export function pace(key: 'update' | 'rollback'): Lens<DockerPace> {
         Monitor = defaultPace.Monitor,
         MaxFailureRatio,
         Order,
-      }: DockerPace = sent ?? defaultPace
+      }: DockerUpdateConfig = sent ?? defaultPace
       const isCircular = key === 'rollback' && FailureAction === 'rollback'
       if (isCircular) reporter.warn('a rollback never rolls back; it pauses')
-      const policy = defined({
+      const policy = dropUndefined({
         ...spec[key],
         parallelism: Parallelism,
         delayMs: toMs(Delay, reporter) || undefined,
@@ -159,7 +159,7 @@ export const constraints = converted('placement.constraints', {
 })
 
 export const preferences = converted('placement.spread', {
-  read: (sent: At<DockerTemplate, 'Placement.Preferences'>, reporter) =>
+  read: (sent: TypeAtPath<DockerTemplate, 'Placement.Preferences'>, reporter) =>
     sent.flatMap(({ Spread: { SpreadDescriptor = '' } = {} }) => {
       const key = onNode(SpreadDescriptor, reporter)
       if (readSpread([key]).length > 0) return key
@@ -171,7 +171,7 @@ export const preferences = converted('placement.spread', {
 
 export const genericResources = converted('task.resources.reserve.generic', {
   isSet: true,
-  read(sent: At<DockerTemplate, 'Resources.Reservations.GenericResources'>, { warn }) {
+  read(sent: TypeAtPath<DockerTemplate, 'Resources.Reservations.GenericResources'>, { warn }) {
     const counts = new Map<string, number>()
     for (const { DiscreteResourceSpec: counted, NamedResourceSpec: named } of sent) {
       const kind = (counted ?? named)?.Kind?.toLowerCase() ?? ''

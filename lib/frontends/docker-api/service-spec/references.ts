@@ -7,14 +7,14 @@ import { type DockerSpec, readDockerSpec } from './shape.js'
 
 type Named = readonly { readonly id: string; readonly name: string }[]
 
-export interface Directory {
+export interface ReferenceTargets {
   readonly networks: readonly Network[]
   readonly secrets: Named
   readonly configs: Named
 }
 
 /** A name stands in for the id of an object that is gone, or that the key may not list. */
-export function withIds(spec: DockerSpec, { networks, secrets, configs }: Directory): DockerSpec {
+export function withIds(spec: DockerSpec, { networks, secrets, configs }: ReferenceTargets): DockerSpec {
   const idOf = (objects: Named, name: string | undefined) => objects.find((each) => each.name === name)?.id ?? name
   const { Networks, ContainerSpec = {} } = spec.TaskTemplate ?? {}
   return readDockerSpec({

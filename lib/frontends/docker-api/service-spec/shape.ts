@@ -154,7 +154,7 @@ export type DockerTemplate = Read<typeof taskTemplate>
 export type DockerContainer = Read<typeof containerSpec>
 export type DockerMount = Read<typeof mount>
 export type DockerPort = Read<typeof port>
-export type DockerPace = Read<typeof pace>
+export type DockerUpdateConfig = Read<typeof pace>
 export type DockerFile = Read<typeof file>
 
 /** Reading the result again changes nothing. @throws {DockerError} 400 */

@@ -7,8 +7,8 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { specFields } from '../../../model/spec/spec-fields.js'
 import { isCommon } from '../../../model/spec/spec-promises.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
-import { type Field, fieldReporter, toNanos, valueAt, withValue } from './field.js'
-import { fields } from './fields.js'
+import { type DockerField, fieldReporter, toNanos, valueAt, withValue } from './field.js'
+import { dockerFields } from './fields.js'
 import { noteOf, noteText } from './note.js'
 import { defaultPace } from './policy-fields.js'
 import { withIsolationPreserved } from './preserve-isolation.js'
@@ -16,13 +16,13 @@ import { withMountsPreserved } from './preserve-mounts.js'
 import { type DockerSpec, readDockerSpec } from './shape.js'
 
 /** A stored spec, with the count that its autoscaler has chosen. */
-export type Stored = Pick<Service, 'spec' | 'desired'>
+export type StoredServiceSpec = Pick<Service, 'spec' | 'desired'>
 
 /** Shows each field as it was sent, unless skein's spec has since come to mean something else. */
-export function toDocker(stored: Stored): DockerSpec {
+export function toDocker(stored: StoredServiceSpec): DockerSpec {
   const spec = withCount(stored)
   const { sent } = noteOf(spec)
-  const stillHolds = (field: Field): boolean => {
+  const stillHolds = (field: DockerField): boolean => {
     try {
       return means(field, spec, valueAt(sent, field.path))
     } catch (error) {
@@ -30,11 +30,11 @@ export function toDocker(stored: Stored): DockerSpec {
       throw error
     }
   }
-  const changed = fields.filter((field) => field.path === 'Mode' || !stillHolds(field))
+  const changed = dockerFields.filter((field) => field.path === 'Mode' || !stillHolds(field))
   return readDockerSpec(changed.reduce((translated, { path, show }) => withValue(translated, path, show(spec)), sent))
 }
 
-export interface Translation {
+export interface SpecTranslation {
   readonly spec: ServiceSpec
   /** One line for each thing that skein does differently from Swarm. */
   readonly warnings: readonly string[]
@@ -50,14 +50,14 @@ export interface Translation {
  */
 export function toSkein(
   sent: DockerSpec,
-  stored?: Stored,
+  stored?: StoredServiceSpec,
   { isEcho = false, mustWrite = false, isRouted = false } = {},
-): Translation {
+): SpecTranslation {
   const was = stored && withCount(stored)
   const warnings: string[] = []
   let spec: ServiceSpec = was ?? { name: '', task: {} }
   if (isRouted && sent.EndpointSpec?.Mode === 'dnsrr') spec = { ...spec, endpointMode: 'dnsrr' }
-  for (const field of fields) {
+  for (const field of dockerFields) {
     const value = valueAt(sent, field.path)
     const next = field.apply(spec, value, fieldReporter(field.path, warnings))
     // An earlier row may have changed this row's default, as the monitor of updates does for rollbacks.
@@ -78,12 +78,16 @@ export function toSkein(
   }
 }
 
-function withCount({ spec, desired }: Stored): ServiceSpec {
+function withCount({ spec, desired }: StoredServiceSpec): ServiceSpec {
   return spec.autoscale === undefined ? spec : { ...spec, mode: { replicas: desired } }
 }
 
 /** True if the spec already is what this value of the field asks for. */
-function means({ path, show, apply, isSet, meaningOf = (item) => item }: Field, spec: ServiceSpec, value: unknown): boolean {
+function means(
+  { path, show, apply, isSet, meaningOf = (item) => item }: DockerField,
+  spec: ServiceSpec,
+  value: unknown,
+): boolean {
   const [now, then] = [show(spec), show(apply(spec, value, fieldReporter(path)))]
   return isDeepStrictEqual(now, then) || (isSet === true && isDeepStrictEqual(sorted(now, meaningOf), sorted(then, meaningOf)))
 }

@@ -3,7 +3,7 @@ import { isSkeinError } from '../../../base/errors.js'
 import { defaultNetwork } from '../../../model/traffic/network.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { DockerApiDeps } from '../route.js'
-import { type Directory, withIds } from '../service-spec/references.js'
+import { type ReferenceTargets, withIds } from '../service-spec/references.js'
 import { toDocker } from '../service-spec/translate.js'
 import { AwaitedUpdates } from './awaited-updates.js'
 import type { TranslatedService } from './present-service.js'
@@ -64,7 +64,7 @@ class ServiceTranslator {
     return services.map((service, index) => ({ ...(known[index] ?? this.#translate(service, directory)), service }))
   }
 
-  #translate(service: Service, directory: Directory): Translated {
+  #translate(service: Service, directory: ReferenceTargets): Translated {
     const { id, spec, previous, desired } = service
     const names = spec.task.container?.networkMode ? [] : spec.task.networks?.length ? spec.task.networks : [defaultNetwork.name]
     const translated = {
@@ -79,7 +79,7 @@ class ServiceTranslator {
   }
 
   /** An object cannot be removed while a service uses it, so its id holds for the whole version. */
-  async #directoryFor(services: readonly Service[]): Promise<Directory> {
+  async #directoryFor(services: readonly Service[]): Promise<ReferenceTargets> {
     const { reads, cluster, rights } = this.#deps
     const tasks = services.flatMap(({ spec, previous = spec }) => [spec.task, previous.task])
     const wantsSecrets = tasks.some((task) => task.secrets) && (await rights()).seesValues

@@ -31,7 +31,7 @@ import {
 } from '../service-spec/promises.js'
 import { withNames } from '../service-spec/references.js'
 import { type DockerSpec, readDockerSpec } from '../service-spec/shape.js'
-import { type Translation, toSkein } from '../service-spec/translate.js'
+import { type SpecTranslation, toSkein } from '../service-spec/translate.js'
 import { hasMisleadingStatus, hasPrevious } from './present-service.js'
 
 type Warnings = readonly string[]
@@ -158,9 +158,9 @@ async function prepare(
   deps: DockerApiDeps,
   request: ApiRequest,
   sent: DockerSpec,
-  translation: Translation,
+  translation: SpecTranslation,
   was?: ServiceSpec,
-): Promise<Translation> {
+): Promise<SpecTranslation> {
   const { Constraints, Platforms } = sent.TaskTemplate?.Placement ?? {}
   const nodes = (Constraints ?? Platforms) ? (await deps.reads.get('nodes', () => deps.cluster.nodes.list())).items : []
   const spec = withNodeNames(translation.spec, was, nodes)

@@ -1,12 +1,12 @@
 /** `/services`, except their logs. */
 import { modeName } from '../../../model/spec/mode.js'
 import { badRequest } from '../errors.js'
-import { type DockerApiDeps, empty, json, type Route, route } from '../route.js'
+import { type ApiRoute, type DockerApiDeps, empty, json, route } from '../route.js'
 import { presentService, type TranslatedService } from './present-service.js'
 import { serviceTranslatorOf } from './service-translator.js'
 import { createService, rollBackService, updateService } from './service-writes.js'
 
-export function serviceRoutes(deps: DockerApiDeps): readonly Route[] {
+export function serviceRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
   const services = serviceTranslatorOf(deps)
   const present = async (found: readonly TranslatedService[], options: { insertDefaults?: boolean; status?: boolean }) => {
     const addressOf = await deps.addresses.of(

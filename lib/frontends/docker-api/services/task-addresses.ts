@@ -3,7 +3,7 @@
  * keeps them, so they outlast the server.
  */
 
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
@@ -30,9 +30,9 @@ const renewMs = 5_000
 /** The most that `tasks.addresses` takes. */
 const idsPerCall = 10_000
 
-export class TaskAddresses {
+export class TaskAddressLookup {
   readonly #deps: TaskAddressDeps
-  readonly #serially = limited(1)
+  readonly #serially = limitConcurrency(1)
   /** By id. Undefined for an owner that got none. */
   readonly #known = new Map<string, string | undefined>()
   #isRenewing = false

@@ -4,14 +4,14 @@ import { modeName } from '../../../model/spec/mode.js'
 import { isTerminal, parseTaskId, taskStates } from '../../../model/tasks/task.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { badRequest, notFound } from '../errors.js'
-import { type DockerApiDeps, json, type Route, route } from '../route.js'
+import { type ApiRoute, type DockerApiDeps, json, route } from '../route.js'
 import { desiredStateOf, dockerTaskName, presentTask } from './present-task.js'
 import { serviceTranslatorOf } from './service-translator.js'
 import { dockerTaskId, ownTaskId } from './task-id.js'
 
 const terms = ['id', 'name', 'service', 'node', 'label', 'desired-state', '_up-to-date', 'runtime'] as const
 
-export function taskRoutes(deps: DockerApiDeps): readonly Route[] {
+export function taskRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
   const { cluster } = deps
   const services = serviceTranslatorOf(deps)
   return [

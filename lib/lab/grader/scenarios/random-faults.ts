@@ -1,4 +1,4 @@
-import { below, pick } from '../../../base/random.js'
+import { pick, randomBelow } from '../../../base/random.js'
 import type { CrashPoint, Message } from '../actions.js'
 import type { Director, Scenario } from '../director.js'
 import { type Stage, stages } from '../report.js'
@@ -20,7 +20,7 @@ export function randomFaults(stage: Stage): Scenario {
       const heartbeat = (id: number): void => d.heartbeat(id, someBut(id))
       const crash = (): CrashPoint | undefined => (has('persistence') && d.chance(0.15) ? pick(random, crashPoints) : undefined)
       const deliverSome = (messages: () => readonly Message[]): void => {
-        for (let left = 1 + below(random, 6); left > 0; left--) {
+        for (let left = 1 + randomBelow(random, 6); left > 0; left--) {
           const message = pick(random, messages())
           if (message !== undefined && d.chance(0.5)) d.exchange(message, crash())
           else if (message !== undefined) d.deliver(message, crash())
@@ -32,7 +32,7 @@ export function randomFaults(stage: Stage): Scenario {
       }
       const moves: (readonly [from: Stage, weight: number, move: (id: number) => unknown])[] = [
         ['election', 2, (id) => d.elect(id, d.majorityWith(id))],
-        ['election', 1, (id) => d.flow(id, someBut(id), { exchangesMax: 1 + below(random, 6) })],
+        ['election', 1, (id) => d.flow(id, someBut(id), { exchangesMax: 1 + randomBelow(random, 6) })],
         ['election', has('replication') ? 1 : 3, (id) => action('wake', id)],
         ['election', 2, () => heartbeat(mostlyLeader())],
         ['election', 4, () => deliverSome(() => d.pending().slice(-12))],

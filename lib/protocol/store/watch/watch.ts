@@ -2,7 +2,7 @@
 
 import { BoundedQueue } from '../../../base/async/bounded-queue.js'
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
-import { Rounds } from '../../../base/async/rounds.js'
+import { SharedIntervals } from '../../../base/async/shared-intervals.js'
 import type { Clock } from '../../../base/clock.js'
 import { sees, type Visibility } from '../../../model/tenants/namespace.js'
 import { defaultNetwork } from '../../../model/traffic/network.js'
@@ -30,7 +30,7 @@ export const queuedMax = 10_000
 export const markEveryMs = 10_000
 
 export class Watchers {
-  readonly #marks: Rounds
+  readonly #marks: SharedIntervals
   /** Maps each watcher to the function that stops its marks and removes its abort listener. */
   readonly #watchers = new Map<Watcher, () => void>()
   /** The watchers of each window. Those of all windows are under `undefined`. */
@@ -40,7 +40,7 @@ export class Watchers {
   #closed = false
 
   constructor(clock: Clock, version: number) {
-    this.#marks = new Rounds(clock, markEveryMs)
+    this.#marks = new SharedIntervals(clock, markEveryMs)
     this.#retained = new ChangeWindows(version)
     this.#version = version
   }

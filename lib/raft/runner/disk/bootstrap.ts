@@ -5,7 +5,7 @@ import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import type { AnySnapshot } from '../../../base/machines/snapshot-chunks.js'
 import { setImmediate } from '../../../base/timers.js'
-import { notify } from '../../../base/user-code.js'
+import { notifyListener } from '../../../base/user-code.js'
 import {
   type ConfState,
   type Entry,
@@ -112,7 +112,7 @@ async function applyAll(machine: StateMachine<AnySnapshot>, entries: readonly En
     const { index, term, data } = entry
     if (!isConfChange(entry) && data.length > 0) applyTo(machine, data, { index, term })
     if (entry !== last && clock.now() < untilMs) continue
-    notify('stateMachine.applied', () => machine.applied(index))
+    notifyListener('stateMachine.applied', () => machine.applied(index))
     await setImmediate()
     untilMs = clock.now() + sliceMs
   }

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.js'
-import { real } from '../../../base/timers.js'
+import { realTimers } from '../../../base/timers.js'
 import { type Summary, SummaryCollector } from '../summary.js'
 
 /**
@@ -71,7 +71,7 @@ export class Ticker {
   stop(): void {
     this.#span = 1
     this.#cancel?.()
-    real.clearImmediate(this.#immediate)
+    realTimers.clearImmediate(this.#immediate)
     this.#immediate = undefined
   }
 
@@ -83,7 +83,7 @@ export class Ticker {
     if (this.#immediate !== undefined) return
     this.#due = Math.floor(this.#span)
     // Immediates run after the poll phase, so messages waiting in the sockets are stepped before the tick.
-    this.#immediate = real.setImmediate(() => {
+    this.#immediate = realTimers.setImmediate(() => {
       this.#immediate = undefined
       this.#lagSeconds.add(Math.max(0, this.#clock.now() - dueMs) / 1_000)
       this.#tick(this.#due)

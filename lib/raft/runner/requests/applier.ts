@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.js'
 import type { Clock } from '../../../base/clock.js'
 import type { AnySnapshot } from '../../../base/machines/snapshot-chunks.js'
-import { notify } from '../../../base/user-code.js'
+import { notifyListener } from '../../../base/user-code.js'
 import { type ConfState, type Entry, entrySizeBytes, isConfChange, type Message } from '../../core/index.js'
 import { applyTo, type StateMachine } from '../state-machine.js'
 import { type Summary, SummaryCollector } from '../summary.js'
@@ -145,6 +145,7 @@ export class Applier {
   #notify(): void {
     if (this.#notifiedIndex === this.#appliedIndex) return
     this.#notifiedIndex = this.#appliedIndex
-    if (this.#appliedIndex >= this.#machineIndex) notify('stateMachine.applied', () => this.#machine.applied(this.#appliedIndex))
+    if (this.#appliedIndex >= this.#machineIndex)
+      notifyListener('stateMachine.applied', () => this.#machine.applied(this.#appliedIndex))
   }
 }

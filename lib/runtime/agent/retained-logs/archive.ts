@@ -1,6 +1,6 @@
 /** The lines that a node keeps of each service, bounded by age and size. One loop does all writing and deleting. */
 
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
@@ -59,7 +59,7 @@ export class LogArchive {
   readonly #shares = new Map<string, Share>()
   /** The segments that may grow. A segment of an earlier process, or one with a failed write, may end in a torn record. */
   readonly #growing = new WeakMap<Segment, { isInLine: boolean }>()
-  readonly #serially = limited(1)
+  readonly #serially = limitConcurrency(1)
   #usedBytes = 0
   #nextFlush: Promise<void> | undefined
   #cancelGather: (() => void) | undefined

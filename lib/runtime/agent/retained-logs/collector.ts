@@ -3,7 +3,7 @@
  * other unit is read through `logs`: a container from its start, and a task of another driver once a poll has found a line.
  */
 
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { messageOf } from '../../../base/errors.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { setImmediate } from '../../../base/timers.js'
@@ -44,7 +44,7 @@ export class LogCollector {
   /** Running tasks that nobody reads, in the order of their next poll. */
   readonly #silent = new Set<Entry>()
   /** A start of the peer finds thousands of ended tasks at once. */
-  readonly #limit = limited(8)
+  readonly #limit = limitConcurrency(8)
   #cancelPoll: (() => void) | undefined
   #isClosed = false
 

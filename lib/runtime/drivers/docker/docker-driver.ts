@@ -1,7 +1,7 @@
 import { mkdir, rm } from 'node:fs/promises'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../../base/async/abort.js'
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { HostProblem } from '../../../model/nodes/host-problem.js'
@@ -89,7 +89,7 @@ export class DockerDriver {
   /** By task, the logs that are still in the engine because it was away when their tasks ended. */
   readonly #uncopied = new Map<string, ContainerLog>()
   readonly #unadopted = new Map<string, KeptLog>()
-  readonly #limit = limited(requestsAtOnceMax)
+  readonly #limit = limitConcurrency(requestsAtOnceMax)
   /** The tasks whose containers are wanted. Any other container of this node is a leftover, unless it is retained. */
   readonly #tasks = new Set<string>()
   /** Preparations and sweeps under way. `close` waits for them, because they may still have something to remove. */

@@ -1,12 +1,12 @@
 /** Bounds a container's log only if the engine has no bound of its own. An engine shows its default only on a created container. */
 import type Dockerode from 'dockerode'
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import type { Assigned } from '../driver.js'
 import type { Engine } from './engine.js'
 
 export class LogBounds {
   readonly #engine: Engine
-  readonly #oneByOne = limited(1)
+  readonly #oneByOne = limitConcurrency(1)
   /** Undefined until a container has shown the engine's default. */
   #isEngineBounded: boolean | undefined
 

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
-import type { Filled } from '../../../base/filled.js'
+import type { RequiredDefined } from '../../../base/required-defined.js'
 import { parseSubnet, type Subnet } from '../../../model/traffic/subnet.js'
 import { lineBytesMax } from '../line-splitter.js'
 import { sharedMemory } from '../process/task-files.js'
@@ -27,7 +27,7 @@ export interface DockerDriverOptions {
   readonly logFilesMax?: number | undefined
 }
 
-export interface DockerSettings extends Filled<Omit<DockerDriverOptions, 'addressPools' | 'dir'>> {
+export interface DockerSettings extends RequiredDefined<Omit<DockerDriverOptions, 'addressPools' | 'dir'>> {
   readonly pools: readonly Subnet[]
   readonly dir: string | undefined
   readonly endedLogBytesMax: number

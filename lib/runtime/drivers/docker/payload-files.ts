@@ -8,7 +8,7 @@ import { chmod, chown, lstat, mkdir, mkdtemp, readdir, rm, rmdir, writeFile } fr
 import { homedir, tmpdir } from 'node:os'
 import { basename, dirname, join, posix } from 'node:path'
 import type Dockerode from 'dockerode'
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { rename } from '../../../base/storage/busy-files.js'
 import type { PayloadRef } from '../../../model/data/payload.js'
 import type { Assigned } from '../driver.js'
@@ -34,7 +34,7 @@ export class PayloadFiles {
   /** By directory, the digest of the task that has it now. A reused container's directory is named after its first task. */
   readonly #heirs = new Map<string, string>()
   /** Keeps a removal out of a directory that passes to another task. */
-  readonly #serially = limited(1)
+  readonly #serially = limitConcurrency(1)
 
   constructor(memory: string, node: string) {
     this.#memory = memory

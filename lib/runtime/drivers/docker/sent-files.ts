@@ -7,7 +7,7 @@ import { createReadStream } from 'node:fs'
 import { posix } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { messageOf } from '../../../base/errors.js'
 import { copyPathOf, type FilesReport, filesVolumeOf, isFilesVolume, reportedPathsMax } from '../../../model/data/files.js'
 import type { FilesMount } from '../../../model/data/mount.js'
@@ -37,7 +37,7 @@ interface Use {
 }
 
 interface Volume {
-  readonly serially: ReturnType<typeof limited>
+  readonly serially: ReturnType<typeof limitConcurrency>
   readonly uses: Set<Use>
   /** The version that the volume was last seen to have. */
   digest?: string | undefined
@@ -52,7 +52,7 @@ const otherPeerWait = { pollMs: 200, maxMs: 600_000 }
 export class SentFiles {
   readonly #parts: SentFilesParts
   readonly #volumes = new Map<string, Volume>()
-  readonly #inOrder = limited(1)
+  readonly #inOrder = limitConcurrency(1)
   readonly #uses = new Map<string, readonly Use[]>()
 
   constructor(parts: SentFilesParts) {
@@ -178,7 +178,7 @@ export class SentFiles {
   }
 
   #volume({ volume: name }: Pick<Use, 'volume'>): Volume {
-    const volume = this.#volumes.get(name) ?? { serially: limited(1), uses: new Set() }
+    const volume = this.#volumes.get(name) ?? { serially: limitConcurrency(1), uses: new Set() }
     this.#volumes.set(name, volume)
     return volume
   }

@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.js'
 import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
-import { real } from '../../../base/timers.js'
+import { realTimers } from '../../../base/timers.js'
 import { rejectGenerator } from '../../../base/user-code.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import { rejectUnknownOptions } from '../../../model/options.js'
@@ -134,9 +134,9 @@ class InlineUnit implements Unit {
     if (this.#state === 'prepared') this.#end({ code: abandonedCode, why: legacyTaskText({ code: 'never-started' }) })
     if (this.#state === 'ended') return void (await this.#ended.promise)
     this.#stopping.abort(new SkeinError('ERR_SKEIN_ABORTED', 'the task was asked to stop', { what: this.#task.id }))
-    const timer = real.setTimeout(() => this.#end({ code: abandonedCode, why: 'did not stop within its grace' }), graceMs)
+    const timer = realTimers.setTimeout(() => this.#end({ code: abandonedCode, why: 'did not stop within its grace' }), graceMs)
     await this.#ended.promise
-    real.clearTimeout(timer)
+    realTimers.clearTimeout(timer)
   }
 
   async remove(): Promise<void> {

@@ -8,7 +8,7 @@ import { json } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { WebSocket } from 'ws'
 import { whenAborted } from '../../../base/async/abort.js'
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { readStreamAtMost } from '../../../base/async/read-stream.js'
 import { backoffMs } from '../../../base/backoff.js'
 import { messageOf } from '../../../base/errors.js'
@@ -68,7 +68,7 @@ export class Api {
   readonly #settings: KubernetesSettings
   readonly #agent = new Agent({ keepAlive: true })
   readonly #closing = new AbortController()
-  readonly #limit = limited(callsAtOnceMax)
+  readonly #limit = limitConcurrency(callsAtOnceMax)
   readonly closed: AbortSignal = this.#closing.signal
   #awayAtMs = Number.NEGATIVE_INFINITY
 

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { real } from '../../../base/timers.js'
+import { realTimers } from '../../../base/timers.js'
 
 /** The environment variable by which a guardian finds its peer's tasks, including unregistered processes. */
 export const markVariable = 'SKEIN_GUARD'
@@ -67,7 +67,7 @@ export class Guardian {
   /** Starts the helper if there is none; call it before the first task is spawned. */
   ensure(): void {
     if (this.#shell !== undefined || this.#closed) return
-    real.clearTimeout(this.#respawn)
+    realTimers.clearTimeout(this.#respawn)
     const shell = spawn('/bin/sh', ['-c', script, 'skein-guardian', `${markVariable}=${this.#mark}`, this.#files], {
       detached: true,
       cwd: '/',
@@ -99,7 +99,7 @@ export class Guardian {
   /** Respawns the helper. Retries if the spawn throws (out of memory), because no caller could handle the error. */
   #again(delayMs = 0): void {
     if (delayMs > 0) {
-      this.#respawn = real.setTimeout(() => this.#again(), delayMs).unref()
+      this.#respawn = realTimers.setTimeout(() => this.#again(), delayMs).unref()
       return
     }
     try {
@@ -123,7 +123,7 @@ export class Guardian {
   /** Ends the helper, which kills any remaining tasks. Waits at most `closeMaxMs`, in case it blocks in the kernel. */
   async close(): Promise<void> {
     this.#closed = true
-    real.clearTimeout(this.#respawn)
+    realTimers.clearTimeout(this.#respawn)
     const shell = this.#shell
     if (shell === undefined || shell.exitCode !== null || shell.signalCode !== null || shell.pid === undefined) return
     shell.ref()

@@ -1,7 +1,7 @@
 import { readFileSync, readFile as readFileThen } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { codeOf } from '../../../base/errors.js'
-import { real } from '../../../base/timers.js'
+import { realTimers } from '../../../base/timers.js'
 
 /**
  * Reads process information from Linux's /proc. On other systems the results are empty, and callers skip the work that depends on
@@ -145,8 +145,8 @@ function readEnvironment(pid: number): Promise<string> {
     })
   reading.set(pid, text)
   return new Promise((resolve) => {
-    const timer = real.setTimeout(resolve, readMaxMs, '').unref()
-    void text.then(resolve).then(() => real.clearTimeout(timer))
+    const timer = realTimers.setTimeout(resolve, readMaxMs, '').unref()
+    void text.then(resolve).then(() => realTimers.clearTimeout(timer))
   })
 }
 

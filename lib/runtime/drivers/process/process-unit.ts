@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../../../base/assert.js'
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
-import { real } from '../../../base/timers.js'
+import { realTimers } from '../../../base/timers.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../model/tasks/task-io.js'
 import { DiskWaits } from '../disk-waits.js'
@@ -181,8 +181,8 @@ export class ProcessUnit implements Unit {
     const forceAtMs = performance.now() + graceMs
     if (this.#stop === undefined) this.#signal(this.#command.stopSignal)
     else if (this.#stop.atMs <= forceAtMs) return
-    real.clearTimeout(this.#stop?.timer)
-    const timer = real.setTimeout(() => this.#force(), graceMs)
+    realTimers.clearTimeout(this.#stop?.timer)
+    const timer = realTimers.setTimeout(() => this.#force(), graceMs)
     this.#stop = { atMs: forceAtMs, graceMs, timer }
   }
 
@@ -220,7 +220,7 @@ export class ProcessUnit implements Unit {
     await this.#emptyGroup(group)
     this.#isGroupEmpty = true
     this.#host.trees.delete(group)
-    real.clearTimeout(this.#stop?.timer)
+    realTimers.clearTimeout(this.#stop?.timer)
     const cleaned = this.#cleanUp(started, group, pumped).then(() => true)
     // Even on a stalled disk, the cleanup gets time to kill the processes that have left the group.
     if (!(await this.#disk.unlessStalled(cleaned))) await Promise.race([cleaned, sleep(settleMs)])

@@ -1,6 +1,6 @@
 /** Rejects the entries of an archive that could write outside the directory in which it is unpacked. Pure. */
 import { SkeinError } from '../../../base/errors.js'
-import { visible } from '../../../base/text/visible.js'
+import { escapeControls } from '../../../base/text/escape-controls.js'
 import type { ReadEntry } from '../tar-reader.js'
 
 /** The names of an archive's symbolic links are held in memory. */
@@ -41,6 +41,6 @@ export function partsOf(path: string): readonly string[] {
 
 /** @param path One character for each byte. */
 export function rejectedEntry(path: string, reason: string): SkeinError {
-  const displayPath = visible(Buffer.from(path, 'latin1').toString())
+  const displayPath = escapeControls(Buffer.from(path, 'latin1').toString())
   return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `the archive is refused: ${displayPath} ${reason}`, { path: 'archive' })
 }

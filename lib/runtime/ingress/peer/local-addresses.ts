@@ -1,6 +1,6 @@
 /** The peer's side of SKEIN_SVC_: chooses a loopback port for each service that a task of this node may call. */
 
-import { limited } from '../../../base/async/limited.js'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import type { Clock } from '../../../base/clock.js'
 import { pause } from '../../../base/pause.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
@@ -43,7 +43,7 @@ export class LocalAddresses {
     string,
     { readonly namespace: string | undefined; readonly stack: string; readonly atMs: number }
   >()
-  readonly #serially = limited(1)
+  readonly #serially = limitConcurrency(1)
 
   constructor(deps: AddressesDeps) {
     this.#deps = deps

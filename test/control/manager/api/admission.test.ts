@@ -1,11 +1,11 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { Admission } from '../../../../lib/control/manager/api/admission.js'
+import { CallAdmission } from '../../../../lib/control/manager/api/admission.js'
 
 /** Each call takes `costMs` of the clock. */
 function server(costMs: number) {
   let nowMs = 0
-  const [admission, served] = [new Admission({ now: () => nowMs }), [] as number[]]
+  const [admission, served] = [new CallAdmission({ now: () => nowMs }), [] as number[]]
   async function call(number: number, waitMs = Number.POSITIVE_INFINITY): Promise<void> {
     const admitted = admission.enter(waitMs)
     if (admitted !== undefined) await admitted

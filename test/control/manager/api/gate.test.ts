@@ -1,7 +1,7 @@
 import t from 'tap'
-import { Admission } from '../../../../lib/control/manager/api/admission.js'
+import { CallAdmission } from '../../../../lib/control/manager/api/admission.js'
 import type { ControlServer } from '../../../../lib/control/manager/api/control-server.js'
-import { ApiGate, type Origin } from '../../../../lib/control/manager/api/gate.js'
+import { ApiGate, type CallOrigin } from '../../../../lib/control/manager/api/gate.js'
 import { read } from '../../../../lib/peer/rpc/read-parameters.js'
 import type { CallHead } from '../../../../lib/protocol/contract/call.js'
 import { type AnyMethod, type ControlCaller, isStream, methodNames, traitsOf } from '../../../../lib/protocol/contract/control.js'
@@ -15,7 +15,7 @@ import {
 import { accesses, type Principal, type Scopes } from '../../../../lib/protocol/contract/principal.js'
 
 const head = { requestId: 'r', deadlineMs: 1_000 }
-const origins: readonly Origin[] = ['process', 'link', 'forwarded']
+const origins: readonly CallOrigin[] = ['process', 'link', 'forwarded']
 const roles = ['manager', 'operator', 'worker', 'app', 'newcomer', 'returning', 'demoted'] as const
 
 interface Arrival {
@@ -45,11 +45,17 @@ function gateOf(role: 'manager' | 'worker' = 'manager'): ApiGate {
     server: () => (role === 'manager' ? (server as unknown as ControlServer) : undefined),
     relay: caller('relay'),
     own: caller('own'),
-    admission: new Admission({ now: () => 0 }),
+    admission: new CallAdmission({ now: () => 0 }),
   })
 }
 
-async function pass(gate: ApiGate, origin: Origin, method: AnyMethod, params: unknown, principal: Principal): Promise<Arrival> {
+async function pass(
+  gate: ApiGate,
+  origin: CallOrigin,
+  method: AnyMethod,
+  params: unknown,
+  principal: Principal,
+): Promise<Arrival> {
   if (!isStream(method)) return (await gate.call(origin, method, params, { ...head, principal })) as unknown as Arrival
   return (await gate.stream(origin, method, params, undefined, { principal }).next()).value
 }

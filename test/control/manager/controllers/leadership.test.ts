@@ -1,6 +1,6 @@
 import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
-import { type Controller, Leadership } from '../../../../lib/control/manager/controllers/leadership.js'
+import { type Controller, LeadershipRunner } from '../../../../lib/control/manager/controllers/leadership.js'
 
 /** Controllers that record their starts and stops. Stopping waits for `release`. */
 function recorded(log: string[], release: Promise<void> = Promise.resolve()): (term: number) => readonly Controller[] {
@@ -20,7 +20,7 @@ const noError = (error: unknown): void => {
 
 t.test('controllers begin in order with the term and end in reverse with it', async (t) => {
   const log: string[] = []
-  const leadership = new Leadership(recorded(log), noError)
+  const leadership = new LeadershipRunner(recorded(log), noError)
   leadership.gained(4)
   while (log.length < 2) await Promise.resolve()
   t.equal(leadership.term, 4)
@@ -31,7 +31,7 @@ t.test('controllers begin in order with the term and end in reverse with it', as
 t.test('the controllers of one term have ended before those of the next begin', async (t) => {
   const log: string[] = []
   const release = deferred()
-  const leadership = new Leadership(recorded(log, release.promise), noError)
+  const leadership = new LeadershipRunner(recorded(log, release.promise), noError)
   leadership.gained(4)
   while (log.length < 2) await Promise.resolve()
   leadership.lost()
@@ -45,7 +45,7 @@ t.test('the controllers of one term have ended before those of the next begin', 
 
 t.test('a term that was lost before its controllers began never begins them', async (t) => {
   const log: string[] = []
-  const leadership = new Leadership(recorded(log), noError)
+  const leadership = new LeadershipRunner(recorded(log), noError)
   leadership.gained(4)
   leadership.lost()
   await leadership.stop()
@@ -60,7 +60,7 @@ t.test('a controller that fails to stop does not keep the others from stopping',
     { name: 'good', start: () => undefined, stop: async () => void log.push('stopped') },
     { name: 'bad', start: () => undefined, stop: () => Promise.reject(new Error('no')) },
   ]
-  const leadership = new Leadership(make, (error) => errors.push(error))
+  const leadership = new LeadershipRunner(make, (error) => errors.push(error))
   leadership.gained(1)
   while (leadership.term !== 1) await Promise.resolve()
   await leadership.stop()
@@ -70,7 +70,7 @@ t.test('a controller that fails to stop does not keep the others from stopping',
 
 t.test('no controller starts if leadership is gained after stop', async (t) => {
   const log: string[] = []
-  const leadership = new Leadership(recorded(log, Promise.resolve()), noError)
+  const leadership = new LeadershipRunner(recorded(log, Promise.resolve()), noError)
   await leadership.stop()
   leadership.gained(3)
   await new Promise((resolve) => setImmediate(resolve))

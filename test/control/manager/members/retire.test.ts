@@ -1,5 +1,5 @@
 import t from 'tap'
-import { retire } from '../../../../lib/control/manager/members/retire.js'
+import { retireManager } from '../../../../lib/control/manager/members/retire.js'
 import { found, openHarness } from '../../../protocol/store/harness.js'
 
 const node = { id: 'node00000002', name: 'm2' }
@@ -17,22 +17,22 @@ async function setUp() {
 t.test('retire resolves once the manager has left Raft', async (t) => {
   const { store, submit, retiring } = await setUp()
   let isOver = false
-  const over = retire(retiring, node, { deadlineMs: 1_000 }).then(() => {
+  const over = retireManager(retiring, node, { deadlineMs: 1_000 }).then(() => {
     isOver = true
   })
   await new Promise((resolve) => setImmediate(resolve))
   t.match([isOver, store.view().node(node.id)?.becoming], [false, 'worker'])
   await submit({ op: 'node.become', id: node.id, role: 'worker', raftId: 2 })
   await over
-  await retire(retiring, node, { deadlineMs: 1_000 }) // resolves at once for a worker
+  await retireManager(retiring, node, { deadlineMs: 1_000 }) // resolves at once for a worker
 })
 
 t.test('retire stops waiting at the deadline, on loss of leadership and on abort', async (t) => {
   const { clock, leadership, retiring } = await setUp()
-  const late = retire(retiring, node, { deadlineMs: 1_000 })
+  const late = retireManager(retiring, node, { deadlineMs: 1_000 })
   const caller = new AbortController()
-  const left = retire(retiring, node, { deadlineMs: 5_000, signal: caller.signal })
-  const deposed = retire(retiring, node, { deadlineMs: 5_000 })
+  const left = retireManager(retiring, node, { deadlineMs: 5_000, signal: caller.signal })
+  const deposed = retireManager(retiring, node, { deadlineMs: 5_000 })
   const all = [
     t.rejects(late, { code: 'ERR_SKEIN_PRECONDITION', message: /m2 is still a manager after 1000 ms/ }),
     t.rejects(left, { code: 'ERR_SKEIN_NOT_LEADER' }),

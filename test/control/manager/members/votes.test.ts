@@ -1,6 +1,6 @@
 import t from 'tap'
-import { below, pick, seededRandom } from '../../../../lib/base/random.js'
-import { type Attendee, planVotes, type VotesView, voterFloor } from '../../../../lib/control/manager/members/votes.js'
+import { pick, randomBelow, seededRandom } from '../../../../lib/base/random.js'
+import { type ObservedManager, planVotes, type VotesView, voterFloor } from '../../../../lib/control/manager/members/votes.js'
 
 const traits = {
   up: {},
@@ -14,7 +14,7 @@ const traits = {
   behind: { isCaughtUp: false },
   memory: { isEphemeral: true },
   replaced: { successors: [2] },
-} satisfies Record<string, Partial<Attendee>>
+} satisfies Record<string, Partial<ObservedManager>>
 
 /** Each manager is a list of traits joined by `+`. Raft ids count from 1, voters first. */
 function viewOf(voters: string, learners: string, floor: number | undefined, hasStandbys = false): VotesView {
@@ -28,7 +28,7 @@ function viewOf(voters: string, learners: string, floor: number | undefined, has
     hasDied: false,
     missedPromotion: false,
   }
-  const managers = [...v, ...l].map((text, at): Attendee => {
+  const managers = [...v, ...l].map((text, at): ObservedManager => {
     const own = text.split('+').map((word) => traits[word as keyof typeof traits])
     return Object.assign({ node: `n${at + 1}`, raftId: at + 1, ...healthy, silence: 'short', successors: [] }, ...own)
   })
@@ -119,7 +119,7 @@ t.test('no step costs the majority, removes a node that can return, or undercuts
     )
   const wrong: string[] = []
   for (let round = 0; round < 20_000; round++) {
-    const info = [['up', ...some(below(random, 7))].join(' '), some(below(random, 3)).join(' ')] as const
+    const info = [['up', ...some(randomBelow(random, 7))].join(' '), some(randomBelow(random, 3)).join(' ')] as const
     const view = viewOf(...info, pick(random, [undefined, 3, 5]), random() < 0.3)
     const [action, id] = planned(view).split(' ')
     const target = view.managers[Number(id) - 1]

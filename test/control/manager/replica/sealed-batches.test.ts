@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { encode } from '../../../../lib/base/wire/codec.js'
-import { SealedMachine } from '../../../../lib/control/manager/replica/sealed-machine.js'
+import { EncryptedMachine } from '../../../../lib/control/manager/replica/encrypted-machine.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { LogSealing, makeSealKey, RecordSealer } from '../../../../lib/protocol/security/index.js'
 import { encodeCommand, Store } from '../../../../lib/protocol/store/index.js'
@@ -49,7 +49,7 @@ t.test('a snapshot waits for the end of a batch, so that a restart finds every c
   t.teardown(() => cluster.end())
   const start = async () => {
     const store = await Store.open({ clock: new ManualClock(), random: seededRandom(1) })
-    const stateMachine = new SealedMachine(store, new LogSealing(sealing), new RecordSealer('snapshots', sealing))
+    const stateMachine = new EncryptedMachine(store, new LogSealing(sealing), new RecordSealer('snapshots', sealing))
     const { runner } = await cluster.start(1, { stateMachine, bootstrap: voters(1) })
     await cluster.leader()
     return { store, runner }

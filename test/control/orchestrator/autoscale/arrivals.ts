@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { surgeMs } from '../../../../lib/control/orchestrator/autoscale/scalable.js'
-import { decideCount, type History } from '../../../../lib/control/orchestrator/index.js'
+import { decideCount, type ScalingHistory } from '../../../../lib/control/orchestrator/index.js'
 
 /** Azure's LLM inference trace of 2023 (CC BY 4.0, github.com/Azure/AzurePublicDataset). */
 const traceName = '../shared/data/traces/azure-llm-2023/AzureLLMInferenceTrace_code.csv'
@@ -69,7 +69,7 @@ export function skeinScaler(): Scaler {
     hasYoungTask: false,
     isOnTrial: false,
   }
-  let history: History | undefined
+  let history: ScalingHistory | undefined
   let grewAtMs = Number.NEGATIVE_INFINITY
   return (nowMs, replicas, running, rate) => {
     const measuredAtMs = Math.floor((nowMs - stepMs) / reportMs) * reportMs

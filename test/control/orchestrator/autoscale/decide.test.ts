@@ -1,7 +1,11 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { type Load, recommend, type Situation } from '../../../../lib/control/orchestrator/autoscale/recommend.js'
-import { decideCount, type History, wakeOps } from '../../../../lib/control/orchestrator/index.js'
+import {
+  recommendReplicas,
+  type ScalingInput,
+  type ServiceLoad,
+} from '../../../../lib/control/orchestrator/autoscale/recommend.js'
+import { decideCount, type ScalingHistory, wakeOps } from '../../../../lib/control/orchestrator/index.js'
 import { requests, ScalingCluster } from './scaling-cluster.js'
 
 const byRequests = { min: 1, max: 20, requestsPerSecond: 10, downAfterMs: 30_000 }
@@ -10,7 +14,7 @@ const reserve = { cpuNanos: 1e9, memoryBytes: 1_000 }
 t.test('a target asks for as many replicas as its load needs', async (t) => {
   const autoscale = { min: 1, max: 100, cpu: 50, memory: 50, requestsPerSecond: 10, metric: { name: 'jobs', target: 5 } }
   const sum = (total: number, tasks = 10) => ({ total, tasks })
-  const cases: readonly (readonly [string, string, Partial<Load>, number, Partial<Situation>?])[] = [
+  const cases: readonly (readonly [string, string, Partial<ServiceLoad>, number, Partial<ScalingInput>?])[] = [
     ['five times the requests', 'requestsPerSecond', { requestsPerSecond: 500 }, 50],
     ['a tenth above', 'requestsPerSecond', { requestsPerSecond: 110 }, 10],
     ['a tenth below', 'requestsPerSecond', { requestsPerSecond: 90 }, 10],
@@ -32,7 +36,7 @@ t.test('a target asks for as many replicas as its load needs', async (t) => {
     ['a negative gauge', 'metric', { metric: sum(-70) }, 0],
   ]
   for (const [name, target, load, replicas, more] of cases) {
-    const all = recommend(
+    const all = recommendReplicas(
       { autoscale, reserve, replicas: 10, running: 10, isGrowing: false, ...more },
       { requestsPerSecond: 0, ...load },
     )
@@ -176,7 +180,7 @@ t.test(
       (min, more, loads) => {
         const autoscale = { min, max: min + more, requestsPerSecond: 10, downAfterMs: 3_000 }
         const info = { name: 'web', autoscale, reserve, least: min, isGrowing: false, hasYoungTask: false, isOnTrial: false }
-        let [replicas, history]: [number, History | undefined] = [autoscale.max, undefined]
+        let [replicas, history]: [number, ScalingHistory | undefined] = [autoscale.max, undefined]
         return loads.every((load, at) => {
           const was = replicas
           const service = {
@@ -187,7 +191,7 @@ t.test(
             overQuota: () => undefined,
           }
           ;({ replicas, history } = decideCount(service, load, history, at * 1_000))
-          const isCarried = ({ requestsPerSecond }: Load): boolean => requestsPerSecond <= 11.001 * replicas
+          const isCarried = ({ requestsPerSecond }: ServiceLoad): boolean => requestsPerSecond <= 11.001 * replicas
           const window = loads.slice(Math.max(0, at - 2), at + 1)
           if (replicas < min || replicas > autoscale.max || (replicas < autoscale.max && !isCarried(load))) return false
           return replicas >= was || (at >= 3 && load.silentNode === undefined && window.every(isCarried))

@@ -3,8 +3,8 @@ import { presentService } from '../../../../lib/control/manager/api/present/pres
 import {
   countOp,
   decideCount,
-  type History,
-  type Load,
+  type ScalingHistory,
+  type ServiceLoad,
   scalableOf,
   wakeBlockerOf,
 } from '../../../../lib/control/orchestrator/index.js'
@@ -16,7 +16,7 @@ const task = { image: 'app', resources: { reserve: { cpus: 0.1, memoryBytes: 1_0
 
 export class ScalingCluster extends TenantCluster {
   readonly id: string
-  history: History | undefined
+  history: ScalingHistory | undefined
   maySleep = false
   readonly #path: string
 
@@ -53,7 +53,7 @@ export class ScalingCluster extends TenantCluster {
   }
 
   /** Returns the count after that time. @param load It gets the number of running tasks. */
-  run(seconds: number, load: (tasks: number) => Partial<Load>): number {
+  run(seconds: number, load: (tasks: number) => Partial<ServiceLoad>): number {
     for (let second = 0; second < seconds; second++) {
       const scalable = scalableOf(this.tables, this.record, this.nowMs, wakeBlockerOf(this.tables))
       if (scalable === undefined) throw new Error('the service does not scale')

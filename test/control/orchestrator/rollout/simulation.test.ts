@@ -7,6 +7,7 @@ import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import {
+  type CanaryTraffic,
   drainOps,
   isCurrent,
   newDeploy,
@@ -16,7 +17,6 @@ import {
   planServices,
   promotionOps,
   requestedAbort,
-  type Traffic,
 } from '../../../../lib/control/orchestrator/index.js'
 import { fullLayoutOf } from '../../../../lib/control/orchestrator/layout.js'
 import { planService } from '../../../../lib/control/orchestrator/replicated.js'
@@ -310,7 +310,7 @@ class Simulation {
     )
   }
 
-  get #traffic(): Traffic {
+  get #traffic(): CanaryTraffic {
     const isFaulty = this.#commandOf(this.service.specVersion) === 'faulty' && openCanaryOf(this.service)?.stage === 'watching'
     const [canary, old] = [
       { requests: 90, errors: isFaulty ? 30 : 0 },

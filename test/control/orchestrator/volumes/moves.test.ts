@@ -5,7 +5,7 @@ import { seededRandom } from '../../../../lib/base/random.js'
 import { refOf } from '../../../../lib/control/orchestrator/volumes/plan-copies.js'
 import { planTransfers } from '../../../../lib/control/orchestrator/volumes/plan-transfers.js'
 import { targetsFor } from '../../../../lib/control/orchestrator/volumes/targets.js'
-import { opsAfterSetback, workOf } from '../../../../lib/control/orchestrator/volumes/work.js'
+import { opsAfterTransferFailure, workOf } from '../../../../lib/control/orchestrator/volumes/work.js'
 import { isActive, type Transfer } from '../../../../lib/model/data/transfer.js'
 import { isTerminal, type Task } from '../../../../lib/model/tasks/task.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
@@ -66,7 +66,7 @@ function play(seed: number): readonly string[] {
         kind === 'last-pass'
           ? { op: 'transfer.finish', id, pass, marks: {} }
           : { op: 'transfer.report', id, pass, isCaughtUp: true }
-      if (isCut) attempt(...opsAfterSetback(now, { why: 'cut', isFinal: false, errorsInARow: 1 }))
+      if (isCut) attempt(...opsAfterTransferFailure(now, { why: 'cut', isFinal: false, errorsInARow: 1 }))
       else
         late.push(() => {
           attempt(done)

@@ -4,11 +4,11 @@ import t from 'tap'
 import { refOf } from '../../../../lib/control/orchestrator/volumes/plan-copies.js'
 import { planTransfers } from '../../../../lib/control/orchestrator/volumes/plan-transfers.js'
 import { spaceForRestore } from '../../../../lib/control/orchestrator/volumes/restore-space.js'
-import { opsAfterSetback, workOf } from '../../../../lib/control/orchestrator/volumes/work.js'
+import { opsAfterTransferFailure, workOf } from '../../../../lib/control/orchestrator/volumes/work.js'
 import type { TransferDeps } from '../../../../lib/features/volumes/transfers/begin.js'
 import { routeOf } from '../../../../lib/features/volumes/transfers/locations.js'
 import { restorePlan } from '../../../../lib/features/volumes/transfers/restore-plan.js'
-import { lackWithoutUndo, safeguarded } from '../../../../lib/features/volumes/transfers/safeguards.js'
+import { lackWithoutUndo, withSafeguards } from '../../../../lib/features/volumes/transfers/safeguards.js'
 import { undoRetentionMs, warnedMs } from '../../../../lib/model/data/restore.js'
 import { type DataCopy, isActive, type Transfer } from '../../../../lib/model/data/transfer.js'
 import { undoCopyOf } from '../../../../lib/protocol/store/resources/transfer/legs.js'
@@ -78,7 +78,8 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
 
   const begin = async (name: string) => cluster.apply({ op: 'transfer.begin', ...(await plan(name)) })
   const cancel = () => cluster.apply({ op: 'transfer.abandon', id: 'r', as: 'cancelled', reason: '' })
-  const fail = (isFinal: boolean, why = 'broken') => cluster.apply(...opsAfterSetback(now(), { why, isFinal, errorsInARow: 9 }))
+  const fail = (isFinal: boolean, why = 'broken') =>
+    cluster.apply(...opsAfterTransferFailure(now(), { why, isFinal, errorsInARow: 9 }))
   return { deps, cluster, tables, owner, sourceNode, reserve, data, now, runs, plan, begin, cancel, fail, settle, work, playTo }
 }
 
@@ -216,9 +217,9 @@ t.test('an upload that the tasks of a sent folder would not see is refused', asy
   cluster.apply({ op: 'spare.upload', id: 'u', name, to: refOf(owner) })
   const ofUpload = { ...(await plan('aa')), names: [name], spare: 'u' }
   data.set('skein-copy-u/0', '')
-  await t.rejects(safeguarded(deps, ofUpload, []), /would see none of this archive/)
+  await t.rejects(withSafeguards(deps, ofUpload, []), /would see none of this archive/)
   data.set('skein-copy-u/0/skein-content', '')
-  await t.resolves(safeguarded(deps, ofUpload, []))
+  await t.resolves(withSafeguards(deps, ofUpload, []))
 })
 
 t.test('a disk that fills after the first survey fails the restore before a task stops', async (t) => {

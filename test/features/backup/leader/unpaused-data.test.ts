@@ -1,6 +1,6 @@
 import t from 'tap'
 import { systemClock } from '../../../../lib/base/system.js'
-import { backupModesOf, type ModeChoice } from '../../../../lib/control/orchestrator/volumes/backup-modes.js'
+import { type BackupModeChoice, backupModesOf } from '../../../../lib/control/orchestrator/volumes/backup-modes.js'
 import { findCarelessScripts } from '../../../../lib/features/backup/leader/mount-problems.js'
 import { UnpausedData } from '../../../../lib/features/backup/leader/unpaused-data.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
@@ -28,7 +28,7 @@ async function omissionsOf(script: string, checkCode: number, { cluster } = clus
       yield { type: 'exit', code: backupKey === undefined ? checkCode : 0 }
     },
   }
-  const choice = backupModesOf(cluster.tables)('rows').by as ModeChoice
+  const choice = backupModesOf(cluster.tables)('rows').by as BackupModeChoice
   for await (const item of new UnpausedData(deps as never).read('rows', choice, signal))
     if (item.type === 'archived') return item.omissions
   return undefined

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { retentionOf } from '../../../../lib/features/backup/off-site/forecast.js'
-import { keyOf, type ListedRun, runName, runsIn } from '../../../../lib/features/backup/off-site/layout.js'
-import { expiredRuns, type Policy, removeRun } from '../../../../lib/features/backup/off-site/retention.js'
+import { keyOf, type ListedBackup, runName, runsIn } from '../../../../lib/features/backup/off-site/layout.js'
+import { expiredRuns, type RetentionPolicy, removeRun } from '../../../../lib/features/backup/off-site/retention.js'
 import { isOverdue, nextRunMs as nextRunAt, type ScheduleRecord } from '../../../../lib/model/data/off-site.js'
 import { memoryTarget, write } from './support.js'
 
@@ -17,9 +17,9 @@ const objectsOf = {
   unfinished: ['head'],
 }
 
-type Sketch = readonly [ageMs: number, state?: ListedRun['state'], cluster?: string, silentMs?: number]
+type Sketch = readonly [ageMs: number, state?: ListedBackup['state'], cluster?: string, silentMs?: number]
 
-function runsOf(sketches: readonly Sketch[]): readonly ListedRun[] {
+function runsOf(sketches: readonly Sketch[]): readonly ListedBackup[] {
   return runsIn(
     sketches.flatMap(([ageMs, state = 'complete', owner = cluster, silentMs = ageMs], at) => {
       const run = runName(wallMs - ageMs, owner, String(at).padStart(6, '0'))
@@ -28,7 +28,11 @@ function runsOf(sketches: readonly Sketch[]): readonly ListedRun[] {
   )
 }
 
-function retainedRuns(sketches: readonly Sketch[], keep: Partial<Policy['keep']> = {}, timezone = 'UTC'): readonly number[] {
+function retainedRuns(
+  sketches: readonly Sketch[],
+  keep: Partial<RetentionPolicy['keep']> = {},
+  timezone = 'UTC',
+): readonly number[] {
   const runs = runsOf(sketches)
   const expired = expiredRuns(runs, { cluster, wallMs, timezone, keep: { last: 1, daily: 0, weekly: 0, ...keep } })
   return runs.filter((run) => !expired.includes(run)).map(({ name }) => Number(name.slice(-6)))
@@ -64,7 +68,7 @@ t.test('a run without a manifest goes only after an hour of silence', async (t) 
   t.same(retainedRuns([[2 * day, 'unfinished']]), [], 'nothing newer could be written')
 })
 
-const states = fc.constantFrom(...(Object.keys(objectsOf) as ListedRun['state'][]))
+const states = fc.constantFrom(...(Object.keys(objectsOf) as ListedBackup['state'][]))
 const sketches = fc.array(
   fc.tuple(
     fc.nat(40 * 24).map((hours) => hours * hour),
@@ -78,7 +82,7 @@ const keeps = fc.record({ last: fc.integer({ min: 1, max: 4 }), daily: fc.nat(5)
 t.test('retention keeps its promises for any runs', async (t) => {
   const property = fc.property(sketches, keeps, (input, keep) => {
     const [runs, policy] = [runsOf(input), { cluster, wallMs, timezone: 'UTC', keep }]
-    const isGood = (run: ListedRun) => run.cluster === cluster && run.state === 'complete'
+    const isGood = (run: ListedBackup) => run.cluster === cluster && run.state === 'complete'
     const [expired, good] = [expiredRuns(runs, policy), runs.filter(isGood)]
     const retained = runs.filter((run) => !expired.includes(run))
     const promises = {
@@ -153,7 +157,7 @@ t.test('a pinned run neither goes nor counts, unless it was never finished', asy
 
 t.test('the forecast says when a manual run goes and what it displaces, within a bound', async (t) => {
   const runs = runsOf([[0], [9 * hour], [33 * hour], [40 * hour]])
-  const [manual, keep] = [runs[0] as ListedRun, { last: 3, daily: 0, weekly: 0 }]
+  const [manual, keep] = [runs[0] as ListedBackup, { last: 3, daily: 0, weekly: 0 }]
   const { expiresAt, displaces } = retentionOf(runs, manual, { cron: '0 3 * * *', timezone: 'UTC', keep })
   t.same([expiresAt?.getTime(), displaces], [wallMs + 15 * hour + 2 * day, [runs[2]?.name]])
   t.same(retentionOf(runs, manual, { cron: '* * * * *', timezone: 'UTC', keep: { last: 1, daily: 0, weekly: 0 } }).displaces, [])

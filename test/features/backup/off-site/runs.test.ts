@@ -3,18 +3,18 @@ import { buffer } from 'node:stream/consumers'
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError, SkeinError } from '../../../../lib/base/errors.js'
-import { headIn, headLine, objectBytes, type RunHead } from '../../../../lib/features/backup/off-site/manifest.js'
+import { type BackupRunHeader, headIn, headLine, objectBytes } from '../../../../lib/features/backup/off-site/manifest.js'
 import { listRuns, openRun, verifyRun } from '../../../../lib/features/backup/off-site/read-run.js'
-import { type Target, targetFault } from '../../../../lib/features/backup/off-site/target.js'
+import { type ObjectStore, targetFault } from '../../../../lib/features/backup/off-site/target.js'
 import { bindingOf, groupOf, key, leaderIsLost, memoryTarget, state, write } from './support.js'
 
 const [rows, uploads] = [Buffer.from('plain rows of the shop'), Buffer.from('plain uploads of shops')]
 const volumes = { 'the-rows': rows, 'the-uploads': uploads }
 /** One object more than the reader has buffers. */
 const large = randomBytes(3 * objectBytes + 5)
-const statesOf = async (target: Target) => (await listRuns(target)).map(({ state }) => state)
+const statesOf = async (target: ObjectStore) => (await listRuns(target)).map(({ state }) => state)
 
-async function contentsOf(target: Target, run?: string): Promise<Record<string, Buffer>> {
+async function contentsOf(target: ObjectStore, run?: string): Promise<Record<string, Buffer>> {
   const { manifest, volume } = await openRun(target, { key, run })
   return Object.fromEntries(await Promise.all(manifest.volumes.map(async (each) => [each.name, await buffer(volume(each))])))
 }
@@ -102,7 +102,7 @@ t.test('a wrong key is no damage, and a newer format or level is refused by name
   const name = `runs/${(await write(target)).manifest.run}/head`
   await t.rejects(verifyRun(target, { key: { ...key, key: Buffer.alloc(32) } }), { code: 'ERR_SKEIN_LOCKED' })
   const line = String(target.objects.get(name))
-  const ofLaterLevel = headLine({ ...(headIn(line, '') as RunHead), level: 99, release: '9.0.0' })
+  const ofLaterLevel = headLine({ ...(headIn(line, '') as BackupRunHeader), level: 99, release: '9.0.0' })
   for (const [head, message] of [
     [line.replace('run 2', 'run 3'), /a newer release wrote/],
     [ofLaterLevel, /skein 9\.0\.0 wrote/],
@@ -165,7 +165,7 @@ t.test('a run that fails leaves the target as it was', async (t) => {
     [/00000001 has vanished/, (name) => name.endsWith('03') && target.objects.delete(name.replace(/3$/, '1'))],
   ]
   for (const [expected, fault] of faults) {
-    const put: Target['put'] = async (name, parts) => void (await target.put(name, parts).then(() => fault(name)))
+    const put: ObjectStore['put'] = async (name, parts) => void (await target.put(name, parts).then(() => fault(name)))
     await t.rejects(write({ ...target, put }, { volumes }), expected)
     t.same([...target.objects.keys()], before)
   }
@@ -180,7 +180,7 @@ t.test('a run that fails leaves the target as it was', async (t) => {
 t.test('a slow target holds the reading back', async (t) => {
   const target = memoryTarget()
   let [running, most] = [0, 0]
-  const put: Target['put'] = async (name, parts) => {
+  const put: ObjectStore['put'] = async (name, parts) => {
     most = Math.max(most, ++running)
     await new Promise(setImmediate)
     running--
@@ -223,7 +223,7 @@ t.test('a run that is removed while it is verified is not called damaged', async
   for (const before of ['head', 'manifest-3', '00000002']) {
     const target = memoryTarget()
     await write(target, { volumes })
-    const get: Target['get'] = (name) => {
+    const get: ObjectStore['get'] = (name) => {
       if (name.endsWith(before)) target.objects.clear()
       return target.get(name)
     }

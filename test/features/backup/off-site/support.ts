@@ -1,16 +1,16 @@
 /** A target in memory, and a manager that sends what a test tells it to. */
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { systemClock } from '../../../../lib/base/system.js'
-import type { Target } from '../../../../lib/features/backup/off-site/target.js'
+import type { ObjectStore } from '../../../../lib/features/backup/off-site/target.js'
 import { type BackupRunDeps, writeRun } from '../../../../lib/features/backup/off-site/write-run.js'
-import { PieceWriter } from '../../../../lib/features/backup/pieces.js'
+import { BackupPieceWriter } from '../../../../lib/features/backup/pieces.js'
 import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
 import type { GroupItem, RunBinding, RunPlan } from '../../../../lib/protocol/contract/data/off-site.js'
 
 export const key = { salt: Buffer.alloc(16, 1), key: Buffer.alloc(32, 2) }
-export const state = new PieceWriter(key.key, new Uint8Array()).write(Buffer.from('the state'), 'last')
+export const state = new BackupPieceWriter(key.key, new Uint8Array()).write(Buffer.from('the state'), 'last')
 
-export function memoryTarget(objects = new Map<string, Buffer>()): Target & { readonly objects: Map<string, Buffer> } {
+export function memoryTarget(objects = new Map<string, Buffer>()): ObjectStore & { readonly objects: Map<string, Buffer> } {
   return {
     url: 'memory:',
     objects,
@@ -54,7 +54,7 @@ interface Scenario extends Partial<Pick<BackupRunDeps, 'key' | 'signal' | 'clock
 
 /** Writes a run without any pause between attempts. */
 export function write(
-  target: Target,
+  target: ObjectStore,
   { volumes = {}, before, awaitingCommands = [], level = 7, cluster = 'aaaaaaaaaaaa', origin = cluster, ...deps }: Scenario = {},
 ) {
   const plans = [before ?? Object.keys(volumes), Object.keys(volumes)]

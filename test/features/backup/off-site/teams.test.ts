@@ -7,7 +7,7 @@ import { SkeinError } from '../../../../lib/base/errors.js'
 import { lanesOf } from '../../../../lib/features/backup/off-site/lanes.js'
 import { objectBytes } from '../../../../lib/features/backup/off-site/manifest.js'
 import { listRuns, openRun } from '../../../../lib/features/backup/off-site/read-run.js'
-import { type Target, targetFault } from '../../../../lib/features/backup/off-site/target.js'
+import { type ObjectStore, targetFault } from '../../../../lib/features/backup/off-site/target.js'
 import { openWithNewer } from '../../../../lib/features/rebuild/newer-data.js'
 import { warningsOf } from '../../../../lib/features/rebuild/open-source.js'
 import type { GroupItem } from '../../../../lib/protocol/contract/data/off-site.js'
@@ -54,7 +54,7 @@ t.test('a command that stalls halfway holds up no other namespace, and every arc
 
 t.test('a target that fails in one lane fails the backup, and no object stays', async (t) => {
   const target = memoryTarget()
-  const put: Target['put'] = (name, parts) =>
+  const put: ObjectStore['put'] = (name, parts) =>
     name.endsWith('10000001') ? Promise.reject(targetFault('memory:', 'it is full')) : target.put(name, parts)
   const volumes = { 'blog/db': rows, 'blog/db2': rows, 'shop/files': rows }
   await t.rejects(write({ ...target, put }, { volumes, awaitingCommands: ['blog/db', 'blog/db2'] }), /it is full/)

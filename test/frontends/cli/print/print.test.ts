@@ -1,7 +1,15 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { memory } from '../../../../lib/base/text/size-text.js'
-import { age, type Column, cut, paintFor, printable, table, widthOf } from '../../../../lib/frontends/cli/print/print.js'
+import { formatMemory } from '../../../../lib/base/text/size-text.js'
+import {
+  age,
+  type Column,
+  paintFor,
+  printable,
+  table,
+  truncateToWidth,
+  widthOf,
+} from '../../../../lib/frontends/cli/print/print.js'
 
 interface Row {
   readonly name: string
@@ -73,7 +81,7 @@ t.test('width counts columns, not code units', (t) => {
 t.test('a cut text fits, and is cut only when it must be', (t) => {
   fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), fc.integer({ min: 1, max: 20 }), (text, columnsMax) => {
-      const short = cut(text, columnsMax)
+      const short = truncateToWidth(text, columnsMax)
       return widthOf(short) <= columnsMax && (widthOf(text) > columnsMax || short === text)
     }),
   )
@@ -87,6 +95,6 @@ t.test('ages and amounts are given in their largest unit', (t) => {
     ['0s', '59s', '1m', '59m', '1h', '1d'],
   )
   t.equal(age(new Date(5_000), 0), '0s', 'a clock behind the leader gives no negative age')
-  t.strictSame([0, 512, 1_024, 67_108_864, 8_321_499_136].map(memory), ['0 B', '512 B', '1 KiB', '64 MiB', '7.8 GiB'])
+  t.strictSame([0, 512, 1_024, 67_108_864, 8_321_499_136].map(formatMemory), ['0 B', '512 B', '1 KiB', '64 MiB', '7.8 GiB'])
   t.end()
 })

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import t from 'tap'
 import { changeSpec, missingNames } from '../../../../lib/frontends/cli/service-spec/change.js'
-import { differences } from '../../../../lib/frontends/cli/service-spec/differences.js'
+import { settingDifferences } from '../../../../lib/frontends/cli/service-spec/differences.js'
 import { addChangeOptions, addSpecOptions, changesFrom } from '../../../../lib/frontends/cli/service-spec/options.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
@@ -123,7 +123,7 @@ t.test('an update changes what its flags name and nothing else, and says so', (t
     const changed = changeSpec(web, changesOf(flags))
     t.strictSame(changed, after(web), name)
     t.strictSame(
-      differences(web, changed).map(({ text }) => text),
+      settingDifferences(web, changed).map(({ text }) => text),
       expected,
       `said of ${name}`,
     )
@@ -175,7 +175,7 @@ t.test('every key of a spec is a setting: whatever is dropped is named', (t) => 
         : [`${path}${key}`],
     )
   const set = leaves(full, '').filter((path) => path !== 'name' && path !== 'task.command')
-  const named = new Set(differences(full, bare).map(({ flag }) => flag))
+  const named = new Set(settingDifferences(full, bare).map(({ flag }) => flag))
   t.equal(named.size, set.length, `${[...named].join(', ')} for ${set.join(', ')}`)
   t.equal(leaves(resolveServiceSpec(full).resolved, '').length, leaves(full, '').length, 'this test sets every key of the model')
   t.end()

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { TaskAddresses } from '../../../../lib/frontends/docker-api/services/task-addresses.js'
+import { TaskAddressLookup } from '../../../../lib/frontends/docker-api/services/task-addresses.js'
 import type { TaskAddresses as AddressesResponse } from '../../../../lib/index.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 
@@ -18,7 +18,7 @@ function setUp(node: string | undefined) {
     return seen.response
   }
   const logger = { warn: (_fields: unknown, message: string) => void seen.warnings.push(message) }
-  const book = new TaskAddresses({
+  const book = new TaskAddressLookup({
     cluster: { tasks: { addresses } },
     clock,
     logger,

@@ -1,4 +1,4 @@
-import { hashText, mix } from '../../../../lib/base/hash.js'
+import { hashText, mixBits } from '../../../../lib/base/hash.js'
 import type { MemberRecord, Share } from '../../../../lib/overlay/swim/index.js'
 
 /** Pool slots per member: room for its current and earlier records, each with different sets of accusers. */
@@ -26,9 +26,9 @@ export class RecordPool {
 }
 
 function hashOf({ id, epoch, incarnation, state, profile, accusations }: MemberRecord): number {
-  let hash = mix(mix(hashText(id) ^ epoch) ^ incarnation)
-  hash = mix(hash ^ (state.length + 8 * (profile === undefined ? 0 : profile.version + 1)))
-  for (const { by, saw } of accusations) hash = mix(hash ^ hashText(by) ^ saw.length)
+  let hash = mixBits(mixBits(hashText(id) ^ epoch) ^ incarnation)
+  hash = mixBits(hash ^ (state.length + 8 * (profile === undefined ? 0 : profile.version + 1)))
+  for (const { by, saw } of accusations) hash = mixBits(hash ^ hashText(by) ^ saw.length)
   return hash
 }
 

@@ -8,7 +8,7 @@ import { LogPosition } from '../../../../model/tasks/log-position.js'
 import { isSearch, searchLimit, sizeOf } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine, LogRequest } from '../../../../protocol/contract/insight/logs.js'
 import type { ControlDeps } from '../deps.js'
-import { cutLine, noticeLine, retryMs, sorted, tailedLine, waitingCharsMax, withExtraLine } from './merge-logs.js'
+import { cutLine, noticeLine, retryMs, sortLogLines, tailedLine, waitingCharsMax, withExtraLine } from './merge-logs.js'
 
 /** Without `follow`, the lines are sorted by time. With `follow`, nodes that join or return are included. */
 export async function* accessLogs(
@@ -54,7 +54,7 @@ export async function* accessLogs(
     openNew()
     if (request.follow) return yield* lines
     void Promise.all(pumps.values()).then(() => lines.end())
-    const all = await sorted(lines, query.tail, ({ node }) => node)
+    const all = await sortLogLines(lines, query.tail, ({ node }) => node)
     const wanted = Math.min(all.length, request.tail ?? all.length)
     const lineLimit = isSearch(request) ? Math.min(wanted, searchLimit.lines) : wanted
     yield* all.slice(all.length - lineLimit)

@@ -109,7 +109,7 @@ export async function* mergeLogs(
     openNew()
     if (open === 0 && !request.follow) return
     if (request.follow) yield* lines
-    else yield* await sorted(lines, request.tail)
+    else yield* await sortLogLines(lines, request.tail)
   } finally {
     unsubscribe()
     signal?.removeEventListener('abort', onAbort)
@@ -125,7 +125,7 @@ function isUnreceived(error: unknown, task: Task | undefined): boolean {
  * Sorts the lines by time. Keeps at most `tail` lines per source, even if a node sends more. Beyond `charsMax`, stops reading and
  * adds a notice.
  */
-export async function sorted(
+export async function sortLogLines(
   lines: AsyncIterable<LogLine>,
   tail = Number.POSITIVE_INFINITY,
   sourceOf = (line: LogLine) => line.task,

@@ -10,7 +10,7 @@ import { guardWarnings } from '../../../../model/traffic/route-guards.js'
 import type { ServiceVersion } from '../../../../protocol/contract/rollouts.js'
 import type { Rollout, Service } from '../../../../protocol/contract/service-state.js'
 import type { View } from '../../../../protocol/store/view.js'
-import { isIdle, type Traffic } from '../../../orchestrator/index.js'
+import { type CanaryTraffic, isIdle } from '../../../orchestrator/index.js'
 
 export function presentRollout(view: View, service: ServiceRecord, record: RolloutRecord): Pick<Service, 'rollout' | 'update'> {
   const { specVersion, done, total, deadlineAtMs, failedTask, rollback, isDismissed } = record
@@ -45,7 +45,7 @@ export function presentRollout(view: View, service: ServiceRecord, record: Rollo
 }
 
 /** Adds the requests that the leader has counted for an open canary. */
-export function withRequests(presented: Service, record: ServiceRecord, traffic: Traffic | undefined): Service {
+export function withRequests(presented: Service, record: ServiceRecord, traffic: CanaryTraffic | undefined): Service {
   const { rollout } = presented
   if (rollout?.canary === undefined || traffic?.period !== periodOf(record) || openCanaryOf(record) === undefined)
     return presented

@@ -1,14 +1,14 @@
 /** Reads `x-skein-autoscale`. */
 import type { Autoscale, AutoscaleMetric, AutoscaleQueue } from '../../../../model/spec/autoscale.js'
 import { type Diagnostics, recordError } from '../diagnostics.js'
-import { type Field, readCount, readDuration, readText, wrong } from '../fields.js'
-import { defined, mapOf, type Reader, readScalar } from '../readers.js'
+import { readCount, readDuration, readText, reportUnexpected, type YamlField } from '../fields.js'
+import { type FieldReader, mapOf, omitUndefined, readScalar } from '../readers.js'
 
 const numberOf =
-  (form: RegExp, expected: string): Reader<number> =>
+  (form: RegExp, expected: string): FieldReader<number> =>
   (field, diagnostics) => {
     const text = field.source.kind === 'scalar' ? field.source.text : ''
-    return form.test(text) ? Number.parseFloat(text) : wrong(field, expected, diagnostics)
+    return form.test(text) ? Number.parseFloat(text) : reportUnexpected(field, expected, diagnostics)
   }
 const readAmount = numberOf(/^\d{1,15}(?:\.\d{1,9})?$/, 'a number, as 20')
 const readPercent = numberOf(/^\d{1,9}(?:\.\d{1,9})?%?$/, 'a percentage of the reservation, as 70')
@@ -30,7 +30,7 @@ const readKeys = mapOf({
   wake_timeout: readDuration,
 })
 
-export function readAutoscale(field: Field, diagnostics: Diagnostics): Autoscale | undefined {
+export function readAutoscale(field: YamlField, diagnostics: Diagnostics): Autoscale | undefined {
   const before = diagnostics.problems.length
   const declared = readKeys(field, diagnostics)
   const {
@@ -44,23 +44,23 @@ export function readAutoscale(field: Field, diagnostics: Diagnostics): Autoscale
   } = declared
   if (diagnostics.problems.length > before) return undefined
   if (max === undefined) return recordError(field, 'missing `max`, the most replicas', diagnostics)
-  return { min, max, ...rest, ...defined({ requestsPerSecond, downAfterMs, wakeTimeoutMs }) }
+  return { min, max, ...rest, ...omitUndefined({ requestsPerSecond, downAfterMs, wakeTimeoutMs }) }
 }
 
 /** A name alone takes the default target. */
-function readQueue(field: Field, diagnostics: Diagnostics): AutoscaleQueue | undefined {
+function readQueue(field: YamlField, diagnostics: Diagnostics): AutoscaleQueue | undefined {
   const before = diagnostics.problems.length
   const { name, target } =
     field.source.kind === 'scalar' ? { name: readText(field, diagnostics), target: undefined } : readQueueKeys(field, diagnostics)
   if (diagnostics.problems.length > before) return undefined
-  return name === undefined ? recordError(field, 'missing `name`', diagnostics) : { name, ...defined({ target }) }
+  return name === undefined ? recordError(field, 'missing `name`', diagnostics) : { name, ...omitUndefined({ target }) }
 }
 
-function readMetric(field: Field, diagnostics: Diagnostics): AutoscaleMetric | undefined {
+function readMetric(field: YamlField, diagnostics: Diagnostics): AutoscaleMetric | undefined {
   const before = diagnostics.problems.length
   const { name, target, path, port } = readMetricKeys(field, diagnostics)
   if (diagnostics.problems.length > before) return undefined
   if (name === undefined || target === undefined)
     return recordError(field, `missing \`${name === undefined ? 'name' : 'target'}\``, diagnostics)
-  return { name, target, ...defined({ path, port: port !== undefined && /^\d+$/.test(port) ? Number(port) : port }) }
+  return { name, target, ...omitUndefined({ path, port: port !== undefined && /^\d+$/.test(port) ? Number(port) : port }) }
 }

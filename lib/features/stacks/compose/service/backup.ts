@@ -3,13 +3,13 @@ import type { MountBackup } from '../../../../model/data/backup-mode.js'
 import type { Mount } from '../../../../model/data/mount.js'
 import type { VolumeBackup } from '../../../../model/data/volume-backup.js'
 import { type Diagnostics, recordError } from '../diagnostics.js'
-import { type Field, readCount, readDuration, readText, wrong } from '../fields.js'
-import { defined, mapOf, recordOf, unlessEmpty } from '../readers.js'
+import { readCount, readDuration, readText, reportUnexpected, type YamlField } from '../fields.js'
+import { mapOf, omitUndefined, recordOf, unlessEmpty } from '../readers.js'
 import { readCommand } from './command.js'
 import type { StackVolumes } from './volumes.js'
 
 interface FileMode extends Omit<MountBackup, 'target'> {
-  readonly field: Field
+  readonly field: YamlField
 }
 
 export interface FileBackup {
@@ -24,18 +24,18 @@ const snapshotKeys = { cron: readText, timezone: readText, keep: readCount, befo
 const readKeys = mapOf({ ...snapshotKeys, volumes: recordOf(readMode) })
 
 /** A cron expression, or a map. */
-export function readSnapshots(field: Field, diagnostics: Diagnostics): VolumeBackup | undefined {
+export function readSnapshots(field: YamlField, diagnostics: Diagnostics): VolumeBackup | undefined {
   if (field.source.kind === 'scalar') return { cron: field.source.text }
   const { cron, timeout: timeoutMs, ...rest } = mapOf(snapshotKeys)(field, diagnostics)
   if (cron === undefined) return recordError(field, 'missing `cron`, as "0 3 * * *"', diagnostics)
-  return { cron, ...rest, ...defined({ timeoutMs }) }
+  return { cron, ...rest, ...omitUndefined({ timeoutMs }) }
 }
 
 /** A cron expression, or a map. */
-export function readBackup(field: Field, diagnostics: Diagnostics): FileBackup | undefined {
+export function readBackup(field: YamlField, diagnostics: Diagnostics): FileBackup | undefined {
   if (field.source.kind === 'scalar') return { snapshots: { cron: field.source.text } }
   const { cron, timeout: timeoutMs, volumes: modes, ...rest } = readKeys(field, diagnostics)
-  if (cron !== undefined) return { snapshots: { cron, ...rest, ...defined({ timeoutMs }) }, modes, timeoutMs }
+  if (cron !== undefined) return { snapshots: { cron, ...rest, ...omitUndefined({ timeoutMs }) }, modes, timeoutMs }
   if (modes === undefined) return recordError(field, 'missing `cron`, as "0 3 * * *"', diagnostics)
   if (unlessEmpty(rest) === undefined) return { modes, timeoutMs }
   const keys = Object.keys(rest).map((key) => `\`${key}\``)
@@ -55,7 +55,7 @@ export function mountBackupsOf(
     const target = key.startsWith('/')
       ? key
       : source && mounts.find((each) => each.type === 'volume' && each.source === source)?.target
-    if (target) return { target, ...(setting.mode === 'command' && defined({ timeoutMs })), ...setting }
+    if (target) return { target, ...(setting.mode === 'command' && omitUndefined({ timeoutMs })), ...setting }
     return (
       recordError(
         field,
@@ -67,18 +67,18 @@ export function mountBackupsOf(
   return unlessEmpty(all.sort((a, b) => (a.target < b.target ? -1 : 1)))
 }
 
-function readMode(field: Field, diagnostics: Diagnostics): FileMode | undefined {
+function readMode(field: YamlField, diagnostics: Diagnostics): FileMode | undefined {
   const { source } = field
   if (source.kind === 'map') {
     const { timeout, ...rest } = readCommandKeys(field, diagnostics)
-    return { field, mode: 'command', ...defined({ ...rest, timeoutMs: timeout }) }
+    return { field, mode: 'command', ...omitUndefined({ ...rest, timeoutMs: timeout }) }
   }
   const mode = (['pause', 'live', 'skip'] as const).find((each) => source.kind === 'scalar' && source.text === each)
-  return mode ? { field, mode } : wrong(field, 'pause, live, skip, or a map with `command`', diagnostics)
+  return mode ? { field, mode } : reportUnexpected(field, 'pause, live, skip, or a map with `command`', diagnostics)
 }
 
 /** A text goes to a shell, as that of a health check does. */
-function readScript(field: Field, diagnostics: Diagnostics): readonly string[] | undefined {
+function readScript(field: YamlField, diagnostics: Diagnostics): readonly string[] | undefined {
   const { source } = field
   return source.kind === 'scalar' && source.text.trim() !== '' ? ['/bin/sh', '-c', source.text] : readCommand(field, diagnostics)
 }

@@ -2,13 +2,17 @@
 
 import { resolve } from '../../../../base/paths.js'
 import type { BuildSettings } from '../../../../model/stacks/build-settings.js'
-import { type Diagnostics, report } from '../diagnostics.js'
-import { type Field, readFlag, readPairs, readText } from '../fields.js'
+import { type Diagnostics, reportNoEffect } from '../diagnostics.js'
+import { readFlag, readPairs, readText, type YamlField } from '../fields.js'
 import { knownBuildKeys } from '../keys.js'
-import { defined, fieldAt, mapOf, readLabels, readScalar } from '../readers.js'
+import { fieldAt, mapOf, omitUndefined, readLabels, readScalar } from '../readers.js'
 import type { FileContext } from './file-context.js'
 
-export function readBuild(field: Field, { variables, lines }: FileContext, diagnostics: Diagnostics): BuildSettings | undefined {
+export function readBuild(
+  field: YamlField,
+  { variables, lines }: FileContext,
+  diagnostics: Diagnostics,
+): BuildSettings | undefined {
   const readKeys = mapOf(
     {
       context: readScalar,
@@ -25,13 +29,13 @@ export function readBuild(field: Field, { variables, lines }: FileContext, diagn
     knownBuildKeys,
   )
   const declared: ReturnType<typeof readKeys> =
-    field.source.kind === 'map' ? readKeys(field, diagnostics) : defined({ context: readText(field, diagnostics) })
+    field.source.kind === 'map' ? readKeys(field, diagnostics) : omitUndefined({ context: readText(field, diagnostics) })
   const { context = '.', dockerfile_inline: dockerfileInline, no_cache: noCache, ...rest } = declared
   if (/^(?:\w+:\/\/|git@)/.test(context))
-    return report(field, 'only local directories are built; clone the repository', diagnostics)
+    return reportNoEffect(field, 'only local directories are built; clone the repository', diagnostics)
   return {
     context: resolve(lines.dirOf(fieldAt(field, 'context').line), context),
     ...rest,
-    ...defined({ dockerfileInline, noCache }),
+    ...omitUndefined({ dockerfileInline, noCache }),
   }
 }

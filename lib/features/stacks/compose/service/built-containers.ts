@@ -12,7 +12,7 @@ interface Undecided {
 }
 
 /** Where the stack is going to run. */
-export interface Destination {
+export interface DeployTarget {
   readonly hasEngine: boolean
   readonly running: readonly ServiceSpec[]
   /** No cluster was asked. The services may run as processes, so a file that is valid only for those stays valid. */
@@ -36,7 +36,7 @@ export function undecidedIn({ name: stack, source, services, leftOut }: ParsedSt
  */
 export function containersAmong(
   services: readonly (Undecided & { readonly hasDockerfile: boolean })[],
-  { hasEngine, running }: Destination,
+  { hasEngine, running }: DeployTarget,
 ): readonly Undecided[] {
   const existing = new Map(running.map(({ name, task }) => [name, isContainer(task)]))
   const possible = services.filter(({ name, hasDockerfile }) => existing.get(name) ?? (hasDockerfile && hasEngine))

@@ -5,7 +5,7 @@ import { problemOf } from '../../../../model/spec-error.js'
 import type { Note, Place } from '../../../../model/stacks/note.js'
 import { pathTo } from '../../../../model/validate.js'
 import { type Diagnostics, recordError } from '../diagnostics.js'
-import type { Field } from '../fields.js'
+import type { YamlField } from '../fields.js'
 import { fieldAt } from '../readers.js'
 import { entryOf } from '../source/source.js'
 import { plainTaskPaths } from './task-keys.js'
@@ -89,7 +89,7 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
  * validates again until nothing new appears.
  * @param named Problems that were already reported. Errors at the same paths are not reported again.
  */
-export function checkSpec(spec: ServiceSpec, service: Field, diagnostics: Diagnostics, named: readonly Note[]): void {
+export function checkSpec(spec: ServiceSpec, service: YamlField, diagnostics: Diagnostics, named: readonly Note[]): void {
   const leftOut = new Set<string>()
   let rest: ServiceSpec = spec
   for (;;) {
@@ -109,13 +109,13 @@ export function checkSpec(spec: ServiceSpec, service: Field, diagnostics: Diagno
 }
 
 /** The snapshot schedule has two keys, of which `x-skein-snapshots` wins. */
-function inSnapshotsIfThere(specPath: string, service: Field): string {
+function inSnapshotsIfThere(specPath: string, service: YamlField): string {
   const isThere = /^backup\b/.test(specPath) && entryOf(service.source, 'x-skein-snapshots') !== undefined
   return isThere ? keyPathOf(specPath).replace('x-skein-backup', 'x-skein-snapshots') : keyPathOf(specPath)
 }
 
 /** `x-skein-autoscale` may stand under `deploy`, or beside it. */
-function inDeployIfThere(keyPath: string, service: Field): string {
+function inDeployIfThere(keyPath: string, service: YamlField): string {
   const key = 'x-skein-autoscale'
   return keyPath.startsWith(key) &&
     entryOf(fieldAt(service, 'deploy').source, key) !== undefined &&

@@ -3,21 +3,21 @@
 import { resolve } from '../../../../base/paths.js'
 import type { ContainerSettings } from '../../../../model/spec/container.js'
 import type { RestartPolicy } from '../../../../model/spec/service.js'
-import { type Diagnostics, recordError, report } from '../diagnostics.js'
-import { lacksDirectory } from '../enclosure.js'
-import { type Field, readCount, readCpus, readFlag, readMemory, readText, wrong } from '../fields.js'
+import { type Diagnostics, recordError, reportNoEffect } from '../diagnostics.js'
+import { readCount, readCpus, readFlag, readMemory, readText, reportUnexpected, type YamlField } from '../fields.js'
+import { lacksDirectory } from '../inline-files.js'
 import {
-  defined,
+  type FieldReader,
+  type FieldValues,
   listOf,
   mapOf,
+  omitUndefined,
   oneOrListOf,
-  type Reader,
   readInteger,
   readLabels,
   readScalar,
   recordOf,
   unlessEmpty,
-  type Values,
 } from '../readers.js'
 import { recordBind } from '../sending.js'
 import { isNothing } from '../source/source.js'
@@ -27,10 +27,10 @@ import { readEnvFiles } from './env-files.js'
 import type { FileContext } from './file-context.js'
 import { readMount, readTmpfs } from './volumes.js'
 
-export type ContainerValues = Values<ReturnType<typeof containerKeys>>
+export type ContainerValues = FieldValues<ReturnType<typeof containerKeys>>
 
 export function containerKeys(context: FileContext) {
-  const { lines, volumes, home, enclosure } = context
+  const { lines, volumes, home, inlineFiles } = context
   return {
     image: readText,
     build: (field, diagnostics) => readBuild(field, context, diagnostics),
@@ -71,14 +71,14 @@ export function containerKeys(context: FileContext) {
       const mount = readMount(
         field,
         volumes,
-        { dir: enclosure?.hasDirectory === false ? undefined : lines.dirOf(field.line), home },
+        { dir: inlineFiles?.hasDirectory === false ? undefined : lines.dirOf(field.line), home },
         diagnostics,
       )
       if (mount?.type !== 'bind') return mount
-      const isPlaced = enclosure === undefined || /^[/~]/.test(mount.source)
+      const isPlaced = inlineFiles === undefined || /^[/~]/.test(mount.source)
       const placed = isPlaced ? mount : { ...mount, source: resolve(lines.dirOf(field.line), mount.source) }
       if (recordBind(placed, field, context, diagnostics)) return placed
-      return lacksDirectory(mount.source, field, enclosure, diagnostics) ? undefined : placed
+      return lacksDirectory(mount.source, field, inlineFiles, diagnostics) ? undefined : placed
     }),
     'x-skein-send': readFlag,
     'x-skein-reuse-container': readFlag,
@@ -89,12 +89,12 @@ export function containerKeys(context: FileContext) {
     mem_limit: readMemory,
     mem_reservation: readMemory,
     pids_limit: readInteger,
-  } satisfies Record<string, Reader<unknown>>
+  } satisfies Record<string, FieldReader<unknown>>
 }
 
 /** The settings that follow from single keys. The entrypoint, labels and aliases depend on the rest of the stack. */
 export function containerSettings(declared: ContainerValues): ContainerSettings {
-  return defined({
+  return omitUndefined({
     platform: declared.platform,
     user: declared.user,
     groups: declared.group_add,
@@ -110,7 +110,7 @@ export function containerSettings(declared: ContainerValues): ContainerSettings 
     sysctls: declared.sysctls,
     ulimits: declared.ulimits,
     hosts: declared.extra_hosts,
-    dns: unlessEmpty(defined({ servers: declared.dns, search: declared.dns_search, options: declared.dns_opt })),
+    dns: unlessEmpty(omitUndefined({ servers: declared.dns, search: declared.dns_search, options: declared.dns_opt })),
     devices: declared.devices?.some(isCdiName)
       ? unlessEmpty(declared.devices.filter((each) => !isCdiName(each)))
       : declared.devices,
@@ -123,7 +123,7 @@ export function containerSettings(declared: ContainerValues): ContainerSettings 
   })
 }
 
-function readUlimit(field: Field, diagnostics: Diagnostics): { readonly soft: number; readonly hard: number } | undefined {
+function readUlimit(field: YamlField, diagnostics: Diagnostics): { readonly soft: number; readonly hard: number } | undefined {
   if (field.source.kind !== 'map') {
     const both = readInteger(field, diagnostics)
     return both === undefined ? undefined : { soft: both, hard: both }
@@ -135,7 +135,7 @@ function readUlimit(field: Field, diagnostics: Diagnostics): { readonly soft: nu
 }
 
 /** A list of `name:address` or `name=address`, or a map from a name to its addresses. */
-function readHosts(field: Field, diagnostics: Diagnostics): readonly string[] | undefined {
+function readHosts(field: YamlField, diagnostics: Diagnostics): readonly string[] | undefined {
   const normal = (host: string): string => host.replace('=', ':').replace(/[[\]]/g, '')
   if (field.source.kind !== 'map') return listOf(readText)(field, diagnostics)?.map(normal)
   return field.source.entries.flatMap(({ key, line, value: source }) => {
@@ -150,7 +150,7 @@ function isCdiName(device: string): boolean {
 }
 
 /** The engine takes a seccomp profile as text, so its file is read here. */
-function readSecurityOption(field: Field, { lines, contents }: FileContext, diagnostics: Diagnostics): string | undefined {
+function readSecurityOption(field: YamlField, { lines, contents }: FileContext, diagnostics: Diagnostics): string | undefined {
   const option = readScalar(field, diagnostics)
   const file = option === undefined ? undefined : seccompFileOf(option)
   if (file === undefined) return option
@@ -163,7 +163,7 @@ function readSecurityOption(field: Field, { lines, contents }: FileContext, diag
   )
 }
 
-function readDevice(field: Field, diagnostics: Diagnostics): string | undefined {
+function readDevice(field: YamlField, diagnostics: Diagnostics): string | undefined {
   if (field.source.kind !== 'map') return readText(field, diagnostics)
   const {
     source,
@@ -176,36 +176,36 @@ function readDevice(field: Field, diagnostics: Diagnostics): string | undefined 
 }
 
 /** `shared` stands for the network of another container. */
-function readNetworkMode(field: Field, diagnostics: Diagnostics): 'host' | 'none' | 'shared' | undefined {
+function readNetworkMode(field: YamlField, diagnostics: Diagnostics): 'host' | 'none' | 'shared' | undefined {
   const mode = readScalar(field, diagnostics)
   if (mode === undefined || mode === 'host' || mode === 'none') return mode
   if (mode === 'bridge' || mode === 'default') return undefined
   if (/^(service|container):/.test(mode)) {
     const outcome = 'so that no traffic bypasses it, the task gets no network except those listed in `networks`'
-    report(field, `a task cannot share the network of ${mode}; ${outcome}`, diagnostics)
+    reportNoEffect(field, `a task cannot share the network of ${mode}; ${outcome}`, diagnostics)
     return 'shared'
   }
-  return report(
+  return reportNoEffect(
     field,
     `the task gets its own address in the stack's networks, and its traffic does not pass through ${mode}`,
     diagnostics,
   )
 }
 
-function readNamespace(field: Field, diagnostics: Diagnostics): 'host' | undefined {
+function readNamespace(field: YamlField, diagnostics: Diagnostics): 'host' | undefined {
   const mode = readScalar(field, diagnostics)
   if (mode === undefined || mode === 'host') return mode
   return mode === 'private'
     ? undefined
-    : report(field, 'tasks share no namespaces with each other; only `host` is supported', diagnostics)
+    : reportNoEffect(field, 'tasks share no namespaces with each other; only `host` is supported', diagnostics)
 }
 
-function readRestart(field: Field, diagnostics: Diagnostics): RestartPolicy | undefined {
+function readRestart(field: YamlField, diagnostics: Diagnostics): RestartPolicy | undefined {
   const text = readScalar(field, diagnostics)
   if (text === undefined) return undefined
   if (text === 'always' || text === 'unless-stopped') return { when: 'any' }
   if (text === 'no' || text === 'false') return { when: 'none' }
   const [found, attempts] = /^on-failure(?::(\d{1,9}))?$/.exec(text) ?? []
-  if (found === undefined) return wrong(field, 'no, always, unless-stopped or on-failure[:ATTEMPTS]', diagnostics)
+  if (found === undefined) return reportUnexpected(field, 'no, always, unless-stopped or on-failure[:ATTEMPTS]', diagnostics)
   return { when: 'on-failure', ...(attempts !== undefined && { attemptsMax: Number(attempts) }) }
 }

@@ -2,9 +2,29 @@
 
 import type { Placement, RestartPolicy, ServiceSpec } from '../../../../model/spec/service.js'
 import type { CanaryPolicy } from '../../../../model/tasks/canary.js'
-import { type Diagnostics, recordError, report, warn } from '../diagnostics.js'
-import { type Field, readCount, readCpus, readDuration, readFlag, readMemory, readText, readTexts, wrong } from '../fields.js'
-import { choiceOf, defined, fieldAt, listOf, mapOf, oneOrListOf, type Reader, readInteger, readLabels } from '../readers.js'
+import { type Diagnostics, recordError, reportNoEffect, warnAt } from '../diagnostics.js'
+import {
+  readCount,
+  readCpus,
+  readDuration,
+  readFlag,
+  readMemory,
+  readText,
+  readTexts,
+  reportUnexpected,
+  type YamlField,
+} from '../fields.js'
+import {
+  choiceOf,
+  type FieldReader,
+  fieldAt,
+  listOf,
+  mapOf,
+  omitUndefined,
+  oneOrListOf,
+  readInteger,
+  readLabels,
+} from '../readers.js'
 import { readAutoscale } from './autoscale.js'
 import { readDeviceRequests, readGenericResources } from './generic.js'
 
@@ -12,9 +32,9 @@ export type DeployValues = ReturnType<ReturnType<typeof deployReader>>
 
 export function deployReader(driver: { readonly runsContainer: boolean }) {
   const amounts = { cpus: readCpus, memory: readMemory }
-  const pids: Reader<number> = driver.runsContainer
+  const pids: FieldReader<number> = driver.runsContainer
     ? readInteger
-    : (field, diagnostics) => report(field, 'it applies to containers only', diagnostics)
+    : (field, diagnostics) => reportNoEffect(field, 'it applies to containers only', diagnostics)
   return mapOf({
     mode: choiceOf('replicated', 'global', 'replicated-job', 'global-job'),
     replicas: readCount,
@@ -32,7 +52,7 @@ export function deployReader(driver: { readonly runsContainer: boolean }) {
     }),
     update_config: policyReader(choiceOf('rollback', 'pause', 'continue'), readCanary),
     rollback_config: policyReader<'pause' | 'continue', never>(readRollbackAction, (field, diagnostics) =>
-      report(field, 'a rollback has no canary', diagnostics),
+      reportNoEffect(field, 'a rollback has no canary', diagnostics),
     ),
     'x-skein-autoscale': readAutoscale,
     'x-skein-deadline': readDuration,
@@ -45,14 +65,14 @@ export function deployReader(driver: { readonly runsContainer: boolean }) {
 }
 
 /** `vip` is the default, so it adds nothing to the spec. */
-function readEndpointMode(field: Field, diagnostics: Diagnostics): 'dnsrr' | undefined {
+function readEndpointMode(field: YamlField, diagnostics: Diagnostics): 'dnsrr' | undefined {
   const mode = field.source.kind === 'scalar' ? field.source.text.toLowerCase() : undefined
-  if (mode !== 'vip' && mode !== 'dnsrr') warn(field, 'ignored, because it is neither vip nor dnsrr', diagnostics)
+  if (mode !== 'vip' && mode !== 'dnsrr') warnAt(field, 'ignored, because it is neither vip nor dnsrr', diagnostics)
   return mode === 'dnsrr' ? mode : undefined
 }
 
 /** @param field The `deploy` section. */
-export function modeOf(deploy: DeployValues, field: Field, diagnostics: Diagnostics): ServiceSpec['mode'] {
+export function modeOf(deploy: DeployValues, field: YamlField, diagnostics: Diagnostics): ServiceSpec['mode'] {
   const { replicas, 'x-skein-schedule': schedule, 'x-skein-parallel': parallel, 'x-skein-deadline': deadlineMs } = deploy
   const { mode = schedule === undefined ? 'replicated' : 'replicated-job' } = deploy
   if (replicas !== undefined && mode.startsWith('global'))
@@ -65,12 +85,12 @@ export function modeOf(deploy: DeployValues, field: Field, diagnostics: Diagnost
   if (mode === 'global') return mode
   if (mode === 'replicated') return replicas === undefined ? undefined : { replicas }
   if (replicas === 0) {
-    report(fieldAt(field, 'mode'), 'a job needs a task, so this becomes a service without replicas', diagnostics)
+    reportNoEffect(fieldAt(field, 'mode'), 'a job needs a task, so this becomes a service without replicas', diagnostics)
     return { replicas }
   }
   // As in Swarm, `replicas` of a job is both the number of completions and the number that run at once.
-  const job = mode === 'global-job' ? 'global' : defined({ completions: replicas, parallel: parallel ?? replicas })
-  return { job, ...defined({ schedule, deadlineMs, skipOnRollback: deploy['x-skein-skip-on-rollback'] }) }
+  const job = mode === 'global-job' ? 'global' : omitUndefined({ completions: replicas, parallel: parallel ?? replicas })
+  return { job, ...omitUndefined({ schedule, deadlineMs, skipOnRollback: deploy['x-skein-skip-on-rollback'] }) }
 }
 
 const readCondition = choiceOf('any', 'on-failure', 'none')
@@ -82,14 +102,14 @@ const readComposeCondition: typeof readCondition = (field, diagnostics) => {
   return text === 'no' ? 'none' : readCondition(field, diagnostics)
 }
 
-function readRestart(field: Field, condition: typeof readCondition, diagnostics: Diagnostics): RestartPolicy {
+function readRestart(field: YamlField, condition: typeof readCondition, diagnostics: Diagnostics): RestartPolicy {
   const declared = mapOf({
     condition,
     delay: readDuration,
     max_attempts: readCount,
     window: readDuration,
   })(field, diagnostics)
-  return defined({
+  return omitUndefined({
     when: declared.condition,
     delayMs: declared.delay,
     attemptsMax: declared.max_attempts,
@@ -97,7 +117,7 @@ function readRestart(field: Field, condition: typeof readCondition, diagnostics:
   })
 }
 
-function readPlacement(field: Field, diagnostics: Diagnostics): Placement {
+function readPlacement(field: YamlField, diagnostics: Diagnostics): Placement {
   const declared = mapOf({
     constraints: readTexts,
     preferences: listOf((item) => mapOf({ spread: readText })(item, diagnostics).spread, 'a list of `spread: node.labels.NAME`'),
@@ -107,7 +127,7 @@ function readPlacement(field: Field, diagnostics: Diagnostics): Placement {
     'x-skein-with': oneOrListOf(readText),
     'x-skein-apart-from': oneOrListOf(readText),
   })(field, diagnostics)
-  return defined({
+  return omitUndefined({
     constraints: declared.constraints,
     spread: declared.preferences,
     maxPerNode: declared.max_replicas_per_node,
@@ -119,16 +139,19 @@ function readPlacement(field: Field, diagnostics: Diagnostics): Placement {
 }
 
 /** Nodes do not report the labels of their engines, so a node label of the same name takes their place. */
-function withNodeLabels(placement: Placement, field: Field, diagnostics: Diagnostics): Placement {
+function withNodeLabels(placement: Placement, field: YamlField, diagnostics: Diagnostics): Placement {
   const mapped = (text: string): string => {
     const replaced = text.replace(/^\s*engine\.labels\./, 'node.labels.')
-    if (replaced !== text) warn(field, `\`${text}\` is read as \`${replaced}\`; give the nodes that label`, diagnostics)
+    if (replaced !== text) warnAt(field, `\`${text}\` is read as \`${replaced}\`; give the nodes that label`, diagnostics)
     return replaced
   }
-  return { ...placement, ...defined({ constraints: placement.constraints?.map(mapped), spread: placement.spread?.map(mapped) }) }
+  return {
+    ...placement,
+    ...omitUndefined({ constraints: placement.constraints?.map(mapped), spread: placement.spread?.map(mapped) }),
+  }
 }
 
-function policyReader<Action extends string, Canary>(readAction: Reader<Action>, readOwnCanary: Reader<Canary>) {
+function policyReader<Action extends string, Canary>(readAction: FieldReader<Action>, readOwnCanary: FieldReader<Canary>) {
   const readKeys = mapOf({
     parallelism: readCount,
     delay: readDuration,
@@ -140,9 +163,9 @@ function policyReader<Action extends string, Canary>(readAction: Reader<Action>,
     'x-skein-skip-port-check': readFlag,
     'x-skein-canary': readOwnCanary,
   })
-  return (field: Field, diagnostics: Diagnostics) => {
+  return (field: YamlField, diagnostics: Diagnostics) => {
     const declared = readKeys(field, diagnostics)
-    return defined({
+    return omitUndefined({
       parallelism: declared.parallelism,
       delayMs: declared.delay,
       order: declared.order,
@@ -156,7 +179,7 @@ function policyReader<Action extends string, Canary>(readAction: Reader<Action>,
   }
 }
 
-const isWord = ({ source }: Field, word: string): boolean => source.kind === 'scalar' && source.text === word
+const isWord = ({ source }: YamlField, word: string): boolean => source.kind === 'scalar' && source.text === word
 
 const readCanaryKeys = mapOf({
   replicas: (field, diagnostics) => (isWord(field, 'all') ? ('all' as const) : readCount(field, diagnostics)),
@@ -165,31 +188,31 @@ const readCanaryKeys = mapOf({
   max_error_rate: readRatio,
 })
 
-function readCanary(field: Field, diagnostics: Diagnostics): CanaryPolicy {
+function readCanary(field: YamlField, diagnostics: Diagnostics): CanaryPolicy {
   const { max_error_rate: maxErrorRate, ...rest } = readCanaryKeys(field, diagnostics)
-  return { ...rest, ...defined({ maxErrorRate }) }
+  return { ...rest, ...omitUndefined({ maxErrorRate }) }
 }
 
-function readPercent(field: Field, diagnostics: Diagnostics): number | undefined {
+function readPercent(field: YamlField, diagnostics: Diagnostics): number | undefined {
   const text = field.source.kind === 'scalar' ? field.source.text : ''
   const percent = /^\d{1,3}(?:\.\d{1,9})?%?$/.test(text) ? Number.parseFloat(text) : Number.NaN
-  return percent <= 100 ? percent : wrong(field, 'a number from 0 to 100', diagnostics)
+  return percent <= 100 ? percent : reportUnexpected(field, 'a number from 0 to 100', diagnostics)
 }
 
 /** Files often share one anchor between `update_config` and `rollback_config`, so `rollback` is not an error. */
-function readRollbackAction(field: Field, diagnostics: Diagnostics): 'pause' | 'continue' | undefined {
+function readRollbackAction(field: YamlField, diagnostics: Diagnostics): 'pause' | 'continue' | undefined {
   const action = choiceOf('pause', 'continue', 'rollback')(field, diagnostics)
-  return action === 'rollback' ? report(field, 'a rollback never rolls back; it pauses', diagnostics) : action
+  return action === 'rollback' ? reportNoEffect(field, 'a rollback never rolls back; it pauses', diagnostics) : action
 }
 
-function readRatio(field: Field, diagnostics: Diagnostics): number | undefined {
+function readRatio(field: YamlField, diagnostics: Diagnostics): number | undefined {
   const ratio = field.source.kind === 'scalar' ? Number(field.source.text) : Number.NaN
-  return ratio >= 0 && ratio <= 1 ? ratio : wrong(field, 'a number from 0 to 1', diagnostics)
+  return ratio >= 0 && ratio <= 1 ? ratio : reportUnexpected(field, 'a number from 0 to 1', diagnostics)
 }
 
 const readScheduleKeys = mapOf({ cron: readText, timezone: readText, overlap: choiceOf('skip', 'replace'), suspended: readFlag })
 
-function readSchedule(field: Field, diagnostics: Diagnostics) {
+function readSchedule(field: YamlField, diagnostics: Diagnostics) {
   const { cron, ...rest } = field.source.kind === 'scalar' ? { cron: field.source.text } : readScheduleKeys(field, diagnostics)
   return cron === undefined ? recordError(field, 'missing `cron`, as "0 3 * * *"', diagnostics) : { cron, ...rest }
 }

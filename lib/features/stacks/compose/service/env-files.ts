@@ -2,14 +2,14 @@
 
 import { basename, resolve } from '../../../../base/paths.js'
 import { pathTo } from '../../../../model/validate.js'
-import { type Field, readFlag, readMap, readText } from '../fields.js'
+import { readFlag, readMap, readText, type YamlField } from '../fields.js'
 import { knownNowhere } from '../keys.js'
-import type { Reading } from '../reading.js'
+import type { ParseContext } from '../parse-context.js'
 import { valueBytes } from '../source/budget.js'
 import { type EnvText, readLaterEnvText, readRawEnvText } from '../source/env-file.js'
 import type { LookUp } from '../source/interpolate.js'
 import { entryOf } from '../source/source.js'
-import type { Source, SourceEntry, SourceScalar } from '../source/source-tree.js'
+import type { SourceEntry, SourceNode, SourceScalar } from '../source/source-tree.js'
 
 /** A variable as an entry of `environment`. */
 type Variable = SourceEntry & { readonly value: SourceScalar }
@@ -18,12 +18,12 @@ type Variable = SourceEntry & { readonly value: SourceScalar }
  * Returns the variables of the files as entries of `environment`. A later file wins.
  * @param outside Gives the variables that the files' values may use.
  */
-export function readEnvFiles(field: Field, outside: LookUp, reading: Reading): readonly Variable[] {
+export function readEnvFiles(field: YamlField, outside: LookUp, reading: ParseContext): readonly Variable[] {
   const { source, path } = field
   const items = source.kind === 'list' ? source.items : [source]
   const entries = new Map<string, Variable>()
   // Compose reads a file that is listed again at its first position, with its last options.
-  const keyOf = (item: Source, index: number) => (reading.dialect === 'compose' && pathKeyOf(item, reading)) || index
+  const keyOf = (item: SourceNode, index: number) => (reading.dialect === 'compose' && pathKeyOf(item, reading)) || index
   for (const { index, item } of new Map(items.map((item, index) => [keyOf(item, index), { index, item }])).values()) {
     const at = source.kind === 'list' ? { path: pathTo(path, index), line: item.line, source: item } : field
     for (const entry of readEnvFile(at, outside, reading, entries)) entries.set(entry.key, entry)
@@ -31,28 +31,28 @@ export function readEnvFiles(field: Field, outside: LookUp, reading: Reading): r
   return [...entries.values()]
 }
 
-function pathKeyOf(item: Source, { lines }: Reading): string | undefined {
+function pathKeyOf(item: SourceNode, { lines }: ParseContext): string | undefined {
   const path = entryOf(item, 'path')?.value ?? item
   return path.kind === 'scalar' ? resolve(lines.dirOf(item.line), path.text) : undefined
 }
 
 function readEnvFile(
-  at: Field,
+  at: YamlField,
   outside: LookUp,
-  { contents, variables, diagnostics, lines, dialect }: Reading,
+  { contents, variables, diagnostics, lines, dialect }: ParseContext,
   before: ReadonlyMap<string, Variable>,
 ): readonly Variable[] {
   let file: string | undefined
   let isRequired = true
   let isRaw = false
   const readers = {
-    path: (child: Field) => {
+    path: (child: YamlField) => {
       file = readText(child, diagnostics)
     },
-    required: (child: Field) => {
+    required: (child: YamlField) => {
       isRequired = readFlag(child, diagnostics) ?? true
     },
-    format: (child: Field) => {
+    format: (child: YamlField) => {
       const format = readText(child, diagnostics)
       if (format === 'raw') isRaw = true
       else if (format !== undefined) {
@@ -97,8 +97,8 @@ function markParsed(entries: readonly Variable[], literal: EnvText, parsedFrom: 
 function entriesOf(
   { variables, unreadable }: EnvText,
   file: string,
-  at: Field,
-  { variables: { ifMissing }, diagnostics }: Pick<Reading, 'variables' | 'diagnostics'>,
+  at: YamlField,
+  { variables: { ifMissing }, diagnostics }: Pick<ParseContext, 'variables' | 'diagnostics'>,
 ): readonly Variable[] {
   const { path, line } = at
   diagnostics.budget.spend(valueBytes * unreadable.length, at)

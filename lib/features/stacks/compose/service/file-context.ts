@@ -1,20 +1,20 @@
 /** What the readers of a service are given. */
 
 import type { Declarations } from '../../../../model/nodes/driver-abilities.js'
-import type { Enclosure } from '../enclosure.js'
-import type { Reading } from '../reading.js'
+import type { InlineFiles } from '../inline-files.js'
+import type { ParseContext } from '../parse-context.js'
 import type { StackNetworks } from './networks.js'
 import type { StackVolumes } from './volumes.js'
 
 /** The file's top-level definitions, and the means to resolve variables and paths. */
-export interface FileContext extends Omit<Reading, 'diagnostics'> {
+export interface FileContext extends Omit<ParseContext, 'diagnostics'> {
   readonly stack: string
   /** The directory of the first file. */
   readonly dir: string
   /** The directory that `~` stands for. */
   readonly home: string | undefined
   /** Set for a stack that is given as text. */
-  readonly enclosure?: Enclosure | undefined
+  readonly inlineFiles?: InlineFiles | undefined
   readonly secrets: PayloadNames
   readonly configs: PayloadNames
   readonly networks: StackNetworks

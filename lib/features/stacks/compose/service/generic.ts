@@ -1,13 +1,13 @@
 /** Reads the three ways in which Compose reserves whole resources: `generic_resources`, `devices` of reservations, and `gpus`. */
 import { type GenericNeeds, gpuKind } from '../../../../model/nodes/generic.js'
-import { type Diagnostics, recordError, report, warn } from '../diagnostics.js'
-import { type Field, readCount, readText } from '../fields.js'
+import { type Diagnostics, recordError, reportNoEffect, warnAt } from '../diagnostics.js'
+import { readCount, readText, type YamlField } from '../fields.js'
 import { knownDeviceRequestKeys } from '../keys.js'
-import { fieldAt, listOf, mapOf, type Reader, readScalar, unlessEmpty } from '../readers.js'
+import { type FieldReader, fieldAt, listOf, mapOf, readScalar, unlessEmpty } from '../readers.js'
 
 type Need = readonly [kind: string, amount: number | 'all']
 
-const isAll = ({ source }: Field): boolean => source.kind === 'scalar' && (source.text === 'all' || source.text === '-1')
+const isAll = ({ source }: YamlField): boolean => source.kind === 'scalar' && (source.text === 'all' || source.text === '-1')
 
 const readDiscrete = mapOf({ discrete_resource_spec: mapOf({ kind: readText, value: readCount }) })
 
@@ -30,16 +30,20 @@ const readRequestKeys = mapOf(
 /** A container with a GPU gets these capabilities anyway. */
 const usualCapabilities = ['gpu', 'nvidia', 'compute', 'utility']
 
-function readRequest(field: Field, diagnostics: Diagnostics, implied: readonly string[]): Need | undefined {
+function readRequest(field: YamlField, diagnostics: Diagnostics, implied: readonly string[]): Need | undefined {
   const { capabilities = [], driver, count, device_ids: ids } = readRequestKeys(field, diagnostics)
   if (driver !== 'nvidia' && ![...implied, ...capabilities].includes('gpu') && !ids?.some((id) => id.includes('/gpu=')))
-    return report(field, 'only GPUs are reserved this way; count other devices with `generic_resources`', diagnostics)
+    return reportNoEffect(field, 'only GPUs are reserved this way; count other devices with `generic_resources`', diagnostics)
   if (count !== undefined && ids !== undefined) return recordError(field, 'give `count` or `device_ids`, not both', diagnostics)
   if (!capabilities.every((each) => usualCapabilities.includes(each)))
-    report(fieldAt(field, 'capabilities'), 'set further capabilities in the variable NVIDIA_DRIVER_CAPABILITIES', diagnostics)
+    reportNoEffect(
+      fieldAt(field, 'capabilities'),
+      'set further capabilities in the variable NVIDIA_DRIVER_CAPABILITIES',
+      diagnostics,
+    )
   if (ids === undefined) return [gpuKind, count ?? 'all']
   const amount = ids.some((id) => /(?:^|=)all$/.test(id)) ? 'all' : ids.length
-  warn(
+  warnAt(
     fieldAt(field, 'device_ids'),
     `read as \`count: ${amount}\`; each node chooses among the GPUs that it declares`,
     diagnostics,
@@ -49,7 +53,7 @@ function readRequest(field: Field, diagnostics: Diagnostics, implied: readonly s
 
 export const readDeviceRequests = listOf((field, diagnostics) => readRequest(field, diagnostics, []))
 
-export const readGpus: Reader<readonly Need[]> = (field, diagnostics) => {
+export const readGpus: FieldReader<readonly Need[]> = (field, diagnostics) => {
   if (field.source.kind !== 'scalar') return listOf((item) => readRequest(item, diagnostics, ['gpu']))(field, diagnostics)
   const amount = isAll(field) ? 'all' : readCount(field, diagnostics)
   return amount === undefined ? undefined : [[gpuKind, amount]]

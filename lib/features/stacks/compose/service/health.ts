@@ -1,8 +1,8 @@
 /** Reads `healthcheck:` and `x-skein-ready:` of a service. */
 import type { HealthCheck, ReadyCheck } from '../../../../model/spec/health.js'
 import type { Diagnostics } from '../diagnostics.js'
-import { type Field, readCount, readDuration, readFlag, readText, wrong } from '../fields.js'
-import { defined, listOf, mapOf, readScalar, unlessEmpty } from '../readers.js'
+import { readCount, readDuration, readFlag, readText, reportUnexpected, type YamlField } from '../fields.js'
+import { listOf, mapOf, omitUndefined, readScalar, unlessEmpty } from '../readers.js'
 
 const readHttp = mapOf({ path: readText, port: readPort })
 const readTcp = mapOf({ port: readPort })
@@ -18,11 +18,11 @@ const readKeys = mapOf({
   'x-skein-tcp': readTcp,
 })
 
-export function readHealth(field: Field, diagnostics: Diagnostics): HealthCheck | undefined {
+export function readHealth(field: YamlField, diagnostics: Diagnostics): HealthCheck | undefined {
   const { test, disable, 'x-skein-http': http, 'x-skein-tcp': tcp, ...times } = readKeys(field, diagnostics)
   if (disable === true || test === 'none') return { disabled: true }
   return unlessEmpty(
-    defined({
+    omitUndefined({
       command: test,
       http: http && { path: '/', ...http },
       tcp,
@@ -49,14 +49,21 @@ const readReadyKeys = mapOf({
   retries: readCount,
 })
 
-export function readReady(field: Field, diagnostics: Diagnostics): ReadyCheck | undefined {
+export function readReady(field: YamlField, diagnostics: Diagnostics): ReadyCheck | undefined {
   const declared = readReadyKeys(field, diagnostics)
   const { test, http = declared['x-skein-http'], tcp = declared['x-skein-tcp'], interval, timeout, retries } = declared
   if (declared.disable === true || test === 'none') return undefined
-  return defined({ command: test, http: http && { path: '/', ...http }, tcp, intervalMs: interval, timeoutMs: timeout, retries })
+  return omitUndefined({
+    command: test,
+    http: http && { path: '/', ...http },
+    tcp,
+    intervalMs: interval,
+    timeoutMs: timeout,
+    retries,
+  })
 }
 
-function readTest(field: Field, diagnostics: Diagnostics): readonly string[] | 'none' | undefined {
+function readTest(field: YamlField, diagnostics: Diagnostics): readonly string[] | 'none' | undefined {
   const { source } = field
   if (source.kind === 'scalar') return ['/bin/sh', '-c', source.text]
   const [kind, ...args] = listOf((item) => readScalar(item, diagnostics) ?? '')(field, diagnostics) ?? []
@@ -64,11 +71,11 @@ function readTest(field: Field, diagnostics: Diagnostics): readonly string[] | '
   if (kind === 'NONE') return 'none'
   if (kind === 'CMD' && args.length > 0) return args
   if (kind === 'CMD-SHELL' && args.length > 0) return ['/bin/sh', '-c', ...args]
-  return wrong(field, 'a command line, ["CMD", …], ["CMD-SHELL", "…"] or ["NONE"]', diagnostics)
+  return reportUnexpected(field, 'a command line, ["CMD", …], ["CMD-SHELL", "…"] or ["NONE"]', diagnostics)
 }
 
 /** A number, or the name of one of the service's ports. */
-export function readPort(field: Field, diagnostics: Diagnostics): number | string | undefined {
+export function readPort(field: YamlField, diagnostics: Diagnostics): number | string | undefined {
   const text = readScalar(field, diagnostics)
   return text !== undefined && /^\d+$/.test(text) ? Number(text) : text
 }

@@ -5,23 +5,23 @@ import type { StackNetwork } from '../../../../model/stacks/loaded-stack.js'
 import { checkEngineNetwork, defaultNetwork } from '../../../../model/traffic/network.js'
 import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Diagnostics, emptyDiagnostics, recordError, report } from '../diagnostics.js'
-import { type Field, readFlag, readText, wrong } from '../fields.js'
+import { type Diagnostics, emptyDiagnostics, recordError, reportNoEffect } from '../diagnostics.js'
+import { readFlag, readText, reportUnexpected, type YamlField } from '../fields.js'
 import { knownAddressKeys, knownIpamKeys, knownNetworkKeys, knownNetworkUseKeys } from '../keys.js'
 import {
   asField,
-  defined,
+  type FieldReader,
   fieldAt,
   listOf,
   mapOf,
-  type Reader,
+  omitUndefined,
   readLabels,
   readScalar,
   recordOf,
   unlessEmpty,
 } from '../readers.js'
 import { isNothing } from '../source/source.js'
-import type { Source } from '../source/source-tree.js'
+import type { SourceNode } from '../source/source-tree.js'
 import { validateWithModel } from './check-spec.js'
 
 /** By their names in the file. */
@@ -58,12 +58,16 @@ const readDefinition = mapOf(
 )
 
 /** Reads the top-level `networks` key. Services earlier in the file may refer to it. */
-export function readStackNetworks(root: Source, stack: string, diagnostics: Diagnostics): StackNetworks {
+export function readStackNetworks(root: SourceNode, stack: string, diagnostics: Diagnostics): StackNetworks {
   const networks = definitionsOf(root, 'networks', diagnostics).map((field) => {
     const declared = isNothing(field.source) ? {} : readDefinition(field, diagnostics)
     const { name, isExternal } = identityOf(declared, field.key.replaceAll('.', '-'), stack)
     const engine = unlessEmpty(
-      defined({ internal: declared.internal || undefined, subnet: declared.ipam?.config, driverOptions: declared.driver_opts }),
+      omitUndefined({
+        internal: declared.internal || undefined,
+        subnet: declared.ipam?.config,
+        driverOptions: declared.driver_opts,
+      }),
     )
     const { 'x-skein-routed': routed, driver } = declared
     if (routed) {
@@ -71,7 +75,7 @@ export function readStackNetworks(root: Source, stack: string, diagnostics: Diag
       if (name === defaultNetwork.name || name === 'host') recordError(key, `the network ${name} cannot be routed`, diagnostics)
       else validateWithModel(key, () => checkRoutedEngine(engine), diagnostics)
     }
-    const brought = { name, labels: { ...declared.labels, [namespaceLabel]: stack }, ...defined({ engine, routed }) }
+    const brought = { name, labels: { ...declared.labels, [namespaceLabel]: stack }, ...omitUndefined({ engine, routed }) }
     return [
       field.key,
       { name, brought: isExternal ? undefined : brought, routed, driver, isAttachable: declared.attachable === true },
@@ -95,13 +99,13 @@ export function networkUsesOf(
   networks: StackNetworks,
   stack: string,
   driver: { readonly runsContainer: boolean },
-): Reader<readonly NetworkUse[]> {
-  const readAliases: Reader<readonly string[]> = driver.runsContainer
+): FieldReader<readonly NetworkUse[]> {
+  const readAliases: FieldReader<readonly string[]> = driver.runsContainer
     ? listOf(readScalar)
-    : (field, diagnostics) => report(field, 'it applies to containers only', diagnostics)
+    : (field, diagnostics) => reportNoEffect(field, 'it applies to containers only', diagnostics)
   const readOptions = mapOf({ aliases: readAliases }, knownNetworkUseKeys)
   return (field, diagnostics) => {
-    const useOf = (key: string | undefined, at: Field, aliases: readonly string[] = []): NetworkUse | undefined => {
+    const useOf = (key: string | undefined, at: YamlField, aliases: readonly string[] = []): NetworkUse | undefined => {
       if (key === undefined) return undefined
       const name = key === 'default' ? defaultNetworkOf(networks, stack, driver) : networks.get(key)?.name
       if (name !== undefined) return { name, aliases }
@@ -109,36 +113,36 @@ export function networkUsesOf(
       return recordError(at, reason, diagnostics)
     }
     if (field.source.kind === 'list') return listOf((item) => useOf(readText(item, diagnostics), item))(field, diagnostics)
-    if (field.source.kind !== 'map') return wrong(field, 'a list or a map of networks', diagnostics)
+    if (field.source.kind !== 'map') return reportUnexpected(field, 'a list or a map of networks', diagnostics)
     return Object.entries(recordOf(asField)(field, diagnostics) ?? {}).flatMap(
       ([key, child]) => useOf(key, child, isNothing(child.source) ? [] : readOptions(child, diagnostics).aliases) ?? [],
     )
   }
 }
 
-function readDriver(field: Field, diagnostics: Diagnostics): string {
+function readDriver(field: YamlField, diagnostics: Diagnostics): string {
   const driver = readScalar(field, diagnostics) ?? 'overlay'
   if (driver !== 'overlay' && driver !== 'bridge')
-    report(field, `each node provides the network as a bridge, not with ${driver}`, diagnostics)
+    reportNoEffect(field, `each node provides the network as a bridge, not with ${driver}`, diagnostics)
   return driver
 }
 
 /** Options of other drivers, such as `encrypted` and `parent`, mean nothing to a bridge. */
-function readDriverOptions(field: Field, diagnostics: Diagnostics): Readonly<Record<string, string>> | undefined {
-  const read: Reader<string> = (option) =>
+function readDriverOptions(field: YamlField, diagnostics: Diagnostics): Readonly<Record<string, string>> | undefined {
+  const read: FieldReader<string> = (option) =>
     option.path.includes('.com.docker.network.')
       ? readScalar(option, diagnostics)
-      : report(option, 'a bridge has no such option', diagnostics)
+      : reportNoEffect(option, 'a bridge has no such option', diagnostics)
   return unlessEmpty(recordOf(read)(field, diagnostics))
 }
 
-function readSubnet(field: Field, diagnostics: Diagnostics): string | undefined {
+function readSubnet(field: YamlField, diagnostics: Diagnostics): string | undefined {
   let first: string | undefined
   for (const item of listOf(asField)(field, diagnostics) ?? []) {
     const { subnet } = mapOf({ subnet: readScalar }, knownAddressKeys)(item, diagnostics)
     if (subnet === undefined) continue
     if (first === undefined && validateWithModel(item, () => checkEngineNetwork({ subnet }), emptyDiagnostics())) first = subnet
-    else report(item, 'a network has one IPv4 subnet, from /8 to /28', diagnostics)
+    else reportNoEffect(item, 'a network has one IPv4 subnet, from /8 to /28', diagnostics)
   }
   return first
 }

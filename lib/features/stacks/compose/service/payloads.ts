@@ -6,10 +6,10 @@ import type { ConfigUse, SecretUse } from '../../../../model/spec/service.js'
 import type { Place } from '../../../../model/stacks/note.js'
 import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Diagnostics, recordError, report } from '../diagnostics.js'
-import { type Field, readCount, readText } from '../fields.js'
-import { asField, defined, fieldAt, listOf, mapOf, type Reader, readFileMode, readLabels } from '../readers.js'
-import type { Source } from '../source/source-tree.js'
+import { type Diagnostics, recordError, reportNoEffect } from '../diagnostics.js'
+import { readCount, readText, type YamlField } from '../fields.js'
+import { asField, type FieldReader, fieldAt, listOf, mapOf, omitUndefined, readFileMode, readLabels } from '../readers.js'
+import type { SourceNode } from '../source/source-tree.js'
 import { clientPath } from '../values/mount-text.js'
 import { validateWithModel } from './check-spec.js'
 import type { FileContext, PayloadNames } from './file-context.js'
@@ -28,7 +28,7 @@ type Context = Pick<FileContext, 'stack' | 'variables' | 'lines' | 'home'>
 type Origin = Pick<DesiredPayload, 'from' | 'at'>
 
 export function readStackPayloads(
-  root: Source,
+  root: SourceNode,
   kind: PayloadKind,
   context: Context,
   diagnostics: Diagnostics,
@@ -47,13 +47,13 @@ export function readStackPayloads(
 }
 
 function readDefinition(
-  field: Field & { readonly key: string },
+  field: YamlField & { readonly key: string },
   kind: PayloadKind,
   context: Context,
   diagnostics: Diagnostics,
 ): { readonly name: string; readonly payload: DesiredPayload | undefined } {
   const before = diagnostics.problems.length
-  const noDriver = (child: Field) =>
+  const noDriver = (child: YamlField) =>
     recordError(child, `the cluster stores ${kind}s itself; give \`file\` or \`external: true\``, diagnostics)
   const declared = mapOf({
     ...identityKeys,
@@ -86,7 +86,7 @@ function readDefinition(
 /** Readers for the keys that give the data. */
 function originKeys({ lines, variables, home }: Context) {
   const reader =
-    (originOf: (text: string, at: Place, diagnostics: Diagnostics) => Origin['from'] | undefined): Reader<Origin> =>
+    (originOf: (text: string, at: Place, diagnostics: Diagnostics) => Origin['from'] | undefined): FieldReader<Origin> =>
     (field, diagnostics) => {
       const at = { path: field.path, line: field.line }
       const text = readText(field, diagnostics)
@@ -108,8 +108,8 @@ interface Uses {
   readonly config: ConfigUse
 }
 
-const forContainers: Reader<number> = (field, diagnostics) =>
-  report(field, "the files of a process belong to the peer's user", diagnostics)
+const forContainers: FieldReader<number> = (field, diagnostics) =>
+  reportNoEffect(field, "the files of a process belong to the peer's user", diagnostics)
 const readContainerUse = mapOf({ source: asField, target: readText, uid: readCount, gid: readCount, mode: readFileMode })
 const readProcessUse = mapOf({ source: asField, target: readText, uid: forContainers, gid: forContainers, mode: forContainers })
 
@@ -118,7 +118,7 @@ export function usesOf<Kind extends PayloadKind>(
   kind: Kind,
   names: PayloadNames,
   driver: { readonly runsContainer: boolean },
-): Reader<readonly (string | Uses[Kind])[]> {
+): FieldReader<readonly (string | Uses[Kind])[]> {
   const readLongForm = driver.runsContainer ? readContainerUse : readProcessUse
   return listOf((item, diagnostics) => {
     const declared: ReturnType<typeof readLongForm> =
@@ -131,7 +131,7 @@ export function usesOf<Kind extends PayloadKind>(
     const name = names.get(key)
     if (name === undefined)
       return recordError(source, `no ${kind} ${key} at the top level; add \`${kind}s: {${key}: {external: true}}\``, diagnostics)
-    const file = { target: target ?? key, ...defined(access) }
+    const file = { target: target ?? key, ...omitUndefined(access) }
     if (file.target === name && Object.keys(access).length === 0) return name
     const uses: Uses = { secret: { secret: name, ...file }, config: { config: name, ...file } }
     return uses[kind]

@@ -1,10 +1,10 @@
 /** Reads `ports:` of a service. */
 import type { Port } from '../../../../model/traffic/port.js'
 import { parsePorts } from '../../../../model/traffic/short-ports.js'
-import { type Diagnostics, emptyDiagnostics, report, warn } from '../diagnostics.js'
-import { type Field, readCount, wrong } from '../fields.js'
+import { type Diagnostics, emptyDiagnostics, reportNoEffect, warnAt } from '../diagnostics.js'
+import { readCount, reportUnexpected, type YamlField } from '../fields.js'
 import { knownPortKeys } from '../keys.js'
-import { choiceOf, defined, listOf, mapOf, readScalar } from '../readers.js'
+import { choiceOf, listOf, mapOf, omitUndefined, readScalar } from '../readers.js'
 import { valueBytes } from '../source/budget.js'
 import { validateWithModel } from './check-spec.js'
 
@@ -24,7 +24,7 @@ const readKeys = mapOf(
 )
 
 /** Of two entries for the same port the later wins, because merging files concatenates their lists. */
-export function readPorts(field: Field, diagnostics: Diagnostics): readonly Port[] {
+export function readPorts(field: YamlField, diagnostics: Diagnostics): readonly Port[] {
   const ports = listOf(readPort, 'a list of ports')(field, diagnostics)?.flat() ?? []
   const keyOf = ({ name, address, published, target, protocol = 'tcp' }: Port) =>
     [address === '0.0.0.0' && published ? undefined : address, published, target ?? name, protocol].join()
@@ -32,13 +32,13 @@ export function readPorts(field: Field, diagnostics: Diagnostics): readonly Port
 }
 
 /** Releases before 0.3.0 did not read the `ports` of a process. Their files must still deploy, so mistakes are only reported. */
-export function readProcessPorts(field: Field, diagnostics: Diagnostics): readonly Port[] | undefined {
+export function readProcessPorts(field: YamlField, diagnostics: Diagnostics): readonly Port[] | undefined {
   const { problems } = emptyDiagnostics()
   const ports = readPorts(field, { ...diagnostics, problems })
-  return problems[0] === undefined ? ports : report(field, problems[0].why, diagnostics)
+  return problems[0] === undefined ? ports : reportNoEffect(field, problems[0].why, diagnostics)
 }
 
-function readPort(field: Field, diagnostics: Diagnostics): readonly Port[] | undefined {
+function readPort(field: YamlField, diagnostics: Diagnostics): readonly Port[] | undefined {
   const { source } = field
   if (source.kind === 'scalar') {
     const ports = validateWithModel(field, () => parsePorts(source.text, ''), diagnostics)
@@ -52,14 +52,14 @@ function readPort(field: Field, diagnostics: Diagnostics): readonly Port[] | und
     'x-skein-proxy-protocol': proxyProtocol,
     ...rest
   } = readKeys(field, diagnostics)
-  return [{ ...rest, ...defined({ address, balance, proxyProtocol }) }]
+  return [{ ...rest, ...omitUndefined({ address, balance, proxyProtocol }) }]
 }
 
-function readPublished(field: Field, diagnostics: Diagnostics): number | undefined {
+function readPublished(field: YamlField, diagnostics: Diagnostics): number | undefined {
   const text = readScalar(field, diagnostics)
   if (text === undefined) return undefined
   const [, first, last] = /^(\d{1,5})(-\d{1,5})?$/.exec(text) ?? []
-  if (first === undefined) return wrong(field, 'a port number', diagnostics)
-  if (last !== undefined) warn(field, `all replicas share port ${first}; the rest of the range is not used`, diagnostics)
+  if (first === undefined) return reportUnexpected(field, 'a port number', diagnostics)
+  if (last !== undefined) warnAt(field, `all replicas share port ${first}; the rest of the range is not used`, diagnostics)
   return Number(first)
 }

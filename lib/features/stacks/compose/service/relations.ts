@@ -2,11 +2,11 @@
 import { dependencyConditions, dependencyCycle, namesAwaited } from '../../../../model/spec/order.js'
 import type { Placement, ServiceSpec } from '../../../../model/spec/service.js'
 import type { Place } from '../../../../model/stacks/note.js'
-import { type Diagnostics, recordError, report, warn } from '../diagnostics.js'
-import { type Field, readFlag, wrong } from '../fields.js'
+import { type Diagnostics, recordError, reportNoEffect, warnAt } from '../diagnostics.js'
+import { readFlag, reportUnexpected, type YamlField } from '../fields.js'
 import { knownDependencyKeys } from '../keys.js'
 import { nearest } from '../nearest.js'
-import { asField, choiceOf, defined, fieldAt, mapOf, recordOf } from '../readers.js'
+import { asField, choiceOf, fieldAt, mapOf, omitUndefined, recordOf } from '../readers.js'
 import { valueBytes } from '../source/budget.js'
 import { asMap } from '../source/merge.js'
 import { isNothing } from '../source/source.js'
@@ -23,7 +23,7 @@ interface Related {
   readonly key: string
   /** The name in the cluster. */
   readonly name: string
-  readonly field: Field
+  readonly field: YamlField
   readonly declared: {
     readonly depends_on?: readonly Dependency[]
     readonly links?: readonly string[]
@@ -32,7 +32,7 @@ interface Related {
 }
 
 /** What follows for one service from all services of its stack. */
-export interface Relations {
+export interface ServiceRelations {
   readonly dependsOn: NonNullable<ServiceSpec['dependsOn']>[number][]
   /** `deploy.placement`, with the names that the other services have in the cluster. */
   readonly placement?: Placement
@@ -44,9 +44,9 @@ export interface Relations {
 
 const readOptions = mapOf({ condition: choiceOf(...dependencyConditions), required: readFlag }, knownDependencyKeys)
 
-export function readDependencies(field: Field, diagnostics: Diagnostics): readonly Dependency[] | undefined {
+export function readDependencies(field: YamlField, diagnostics: Diagnostics): readonly Dependency[] | undefined {
   const source = asMap(field.source)
-  if (source === undefined) return wrong(field, 'a list or a map of services', diagnostics)
+  if (source === undefined) return reportUnexpected(field, 'a list or a map of services', diagnostics)
   return Object.entries(recordOf(asField)({ ...field, source }, diagnostics) ?? {}).map(([key, at]) => {
     const { condition = 'service_started', required = true } = isNothing(at.source) ? {} : readOptions(at, diagnostics)
     return { key, condition, isRequired: required, at }
@@ -57,9 +57,9 @@ export function readDependencies(field: Field, diagnostics: Diagnostics): readon
 export function withRelations<Service extends Related>(
   services: readonly Service[],
   diagnostics: Diagnostics,
-): readonly (Service & Relations)[] {
+): readonly (Service & ServiceRelations)[] {
   const names = new Map(services.map(({ key, name }) => [key, name]))
-  const byKey = new Map<string, Service & Relations>(
+  const byKey = new Map<string, Service & ServiceRelations>(
     services.map((service) => [
       service.key,
       { ...service, ...placementOf(service, names, diagnostics), dependsOn: [], aliases: [], isAwaited: false },
@@ -78,7 +78,7 @@ export function withRelations<Service extends Related>(
       } else if (isRequired) {
         diagnostics.budget.spend(valueBytes * byKey.size, at)
         const meant = nearest(key, [...byKey.keys()])
-        report(
+        reportNoEffect(
           at,
           `this deploy has no service ${key} to wait for${meant === undefined ? '' : `; did you mean \`${meant}\`?`}`,
           diagnostics,
@@ -102,17 +102,17 @@ function placementOf(
   { declared, field }: Related,
   names: ReadonlyMap<string, string>,
   diagnostics: Diagnostics,
-): Pick<Relations, 'placement'> {
+): Pick<ServiceRelations, 'placement'> {
   const placement = declared.deploy?.placement
   if (placement === undefined) return {}
   const named = (keys: readonly string[] | undefined, at: string) =>
     keys?.map((key) => {
       const message = `this deploy has no service ${key}, so it is read as a full name in the cluster`
-      if (!names.has(key)) warn(fieldAt(field, 'deploy', 'placement', at), message, diagnostics)
+      if (!names.has(key)) warnAt(fieldAt(field, 'deploy', 'placement', at), message, diagnostics)
       return names.get(key) ?? key
     })
   const rules = { with: named(placement.with, 'x-skein-with'), apartFrom: named(placement.apartFrom, 'x-skein-apart-from') }
-  return { placement: { ...placement, ...defined(rules) } }
+  return { placement: { ...placement, ...omitUndefined(rules) } }
 }
 
 type Ordered = Pick<ServiceSpec, 'name' | 'dependsOn' | 'placement'>

@@ -1,15 +1,24 @@
 /** Reads the options of a route in `x-skein-routes`. */
 import type { RouteOptions } from '../../../../model/traffic/route-options.js'
 import { type Diagnostics, recordError } from '../diagnostics.js'
-import { type Field, readCount, readDuration, readFlag, readMemory, readPairs, readText, wrong } from '../fields.js'
-import { choiceOf, fieldAt, mapOf, oneOrListOf, type Reader } from '../readers.js'
+import {
+  readCount,
+  readDuration,
+  readFlag,
+  readMemory,
+  readPairs,
+  readText,
+  reportUnexpected,
+  type YamlField,
+} from '../fields.js'
+import { choiceOf, type FieldReader, fieldAt, mapOf, oneOrListOf } from '../readers.js'
 import { isNothing } from '../source/source.js'
 import { expectedRate, parseRate } from '../values/rate.js'
 
 const readTexts = oneOrListOf(readText)
-const readHeaders: Reader<unknown> = (field, diagnostics) => readPairs(field, () => '', diagnostics)
-const readRate: Reader<unknown> = (field, diagnostics) =>
-  (field.source.kind === 'scalar' && parseRate(field.source.text)) || wrong(field, expectedRate, diagnostics)
+const readHeaders: FieldReader<unknown> = (field, diagnostics) => readPairs(field, () => '', diagnostics)
+const readRate: FieldReader<unknown> = (field, diagnostics) =>
+  (field.source.kind === 'scalar' && parseRate(field.source.text)) || reportUnexpected(field, expectedRate, diagnostics)
 
 /** The keys whose field is not the key in camel case. */
 const fieldOfKey: Readonly<Record<string, string>> = {
@@ -22,8 +31,8 @@ const fieldOfKey: Readonly<Record<string, string>> = {
 }
 
 /** The readers of the options, by their keys. `fieldsOf` renames their values. */
-export function routeOptionReaders(readSecret: Reader<string>) {
-  const shortOr = (short: Reader<unknown>, keys: Record<string, Reader<unknown>>): Reader<unknown> => {
+export function routeOptionReaders(readSecret: FieldReader<string>) {
+  const shortOr = (short: FieldReader<unknown>, keys: Record<string, FieldReader<unknown>>): FieldReader<unknown> => {
     return (field, diagnostics) => (field.source.kind === 'scalar' ? short : section(keys))(field, diagnostics)
   }
   return {
@@ -87,13 +96,13 @@ export function keysOf(route: object): object {
 }
 
 /** Elsewhere a key without a value counts as absent. Here a slip of the indentation would open the route. */
-export function rejectEmptyGuards(field: Field, diagnostics: Diagnostics): void {
+export function rejectEmptyGuards(field: YamlField, diagnostics: Diagnostics): void {
   for (const { key, value } of field.source.kind === 'map' ? field.source.entries : [])
     if (['allow', 'deny', 'rate_limit', 'basic_auth', 'forward_auth'].includes(key) && isNothing(value))
       recordError(fieldAt(field, key), 'has no value; give one, or remove the key to open the route', diagnostics)
 }
 
-function section(keys: Record<string, Reader<unknown>>): Reader<unknown> {
+function section(keys: Record<string, FieldReader<unknown>>): FieldReader<unknown> {
   return (field, diagnostics) => fieldsOf(mapOf(keys)(field, diagnostics))
 }
 

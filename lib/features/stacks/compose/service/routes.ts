@@ -2,13 +2,13 @@
 import { type Route, shortRoute } from '../../../../model/traffic/http-route.js'
 import { recordError } from '../diagnostics.js'
 import { readFlag, readMemory, readText } from '../fields.js'
-import { choiceOf, defined, fieldAt, listOf, mapOf, type Reader } from '../readers.js'
+import { choiceOf, type FieldReader, fieldAt, listOf, mapOf, omitUndefined } from '../readers.js'
 import type { PayloadNames } from './file-context.js'
 import { readPort } from './health.js'
 import { fieldsOf, rejectEmptyGuards, routeOptionReaders } from './route-options.js'
 
-export function routesReader(secrets: PayloadNames): Reader<readonly Route[]> {
-  const readSecret: Reader<string> = (field, diagnostics) => {
+export function routesReader(secrets: PayloadNames): FieldReader<readonly Route[]> {
+  const readSecret: FieldReader<string> = (field, diagnostics) => {
     const key = readText(field, diagnostics)
     return (
       key && (secrets.get(key) ?? recordError(field, `no secret ${key} at the top level; add it under \`secrets\``, diagnostics))
@@ -32,12 +32,12 @@ export function routesReader(secrets: PayloadNames): Reader<readonly Route[]> {
   }, 'a list of routes')
 }
 
-function tlsReader(readSecret: Reader<string>): Reader<Route['tls']> {
+function tlsReader(readSecret: FieldReader<string>): FieldReader<Route['tls']> {
   return (field, diagnostics) => {
     if (field.source.kind === 'scalar') return choiceOf('acme')(field, diagnostics)
     const before = diagnostics.problems.length
     const { secret, key_secret: keySecret } = mapOf({ secret: readSecret, key_secret: readSecret })(field, diagnostics)
-    if (secret !== undefined) return { secret, ...defined({ keySecret }) }
+    if (secret !== undefined) return { secret, ...omitUndefined({ keySecret }) }
     if (diagnostics.problems.length > before) return undefined
     return recordError(fieldAt(field, 'secret'), 'missing; name the secret that holds the certificate', diagnostics)
   }

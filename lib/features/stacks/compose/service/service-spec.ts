@@ -8,8 +8,8 @@ import { hasTemplate, templateAdvice, unknownTemplates } from '../../../../model
 import { defaultNetwork } from '../../../../model/traffic/network.js'
 import type { Port } from '../../../../model/traffic/port.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Diagnostics, recordError, report, warn } from '../diagnostics.js'
-import { defined, fieldAt, unlessEmpty } from '../readers.js'
+import { type Diagnostics, recordError, reportNoEffect, warnAt } from '../diagnostics.js'
+import { fieldAt, omitUndefined, unlessEmpty } from '../readers.js'
 import { entryOf } from '../source/source.js'
 import { traefikRoutes } from '../traefik/traefik.js'
 import type { Middlewares } from '../traefik/traefik-middlewares.js'
@@ -20,7 +20,7 @@ import { modeOf } from './deploy-section.js'
 import type { FileContext } from './file-context.js'
 import { genericOf } from './generic.js'
 import { defaultNetworkOf } from './networks.js'
-import type { Relations } from './relations.js'
+import type { ServiceRelations } from './relations.js'
 import type { FileService } from './service.js'
 import { plainTaskFields } from './task-keys.js'
 import { lastPerTarget } from './volumes.js'
@@ -30,7 +30,7 @@ const imageLabel = 'com.docker.stack.image'
 
 /** The spec is complete only if no problem was added to `diagnostics`. */
 export function specOf(
-  service: FileService & Relations,
+  service: FileService & ServiceRelations,
   context: FileContext,
   middlewares: Middlewares,
   diagnostics: Diagnostics,
@@ -39,11 +39,11 @@ export function specOf(
   const { deploy = {} } = declared
   const task: TaskTemplate = {
     ...(driver.runsContainer ? containerTask(service, context, diagnostics) : commandTask(service, context, diagnostics)),
-    ...defined({
+    ...omitUndefined({
       driver: declared['x-skein-driver'],
       env: declared.environment,
       // No spec of a stack that is given as text may name a folder that a client would read.
-      files: context.enclosure === undefined ? declared['x-skein-files'] : undefined,
+      files: context.inlineFiles === undefined ? declared['x-skein-files'] : undefined,
       workingDir: declared.working_dir,
       secrets: declared.secrets,
       configs: declared.configs,
@@ -55,20 +55,20 @@ export function specOf(
   checkTemplates(task, service, diagnostics)
   // Compose has no jobs. There, a service is known to end only because another service waits for that.
   const isJob = service.isAwaited && driver.runsContainer && !deploy.update_config && !deploy.rollback_config
-  const implied = defined({ mode: isJob ? 'replicated-job' : undefined, replicas: declared.scale })
+  const implied = omitUndefined({ mode: isJob ? 'replicated-job' : undefined, replicas: declared.scale })
   const mode = modeOf({ ...implied, ...deploy }, fieldAt(field, 'deploy'), diagnostics)
   const minRunning = deploy['x-skein-min-running']
   const autoscale = deploy['x-skein-autoscale'] ?? declared['x-skein-autoscale']
   const ignoresReplicas = autoscale !== undefined && mode?.replicas !== undefined
   if (ignoresReplicas)
-    warn(fieldAt(field, 'deploy', 'replicas'), 'ignored, because `x-skein-autoscale` chooses the count', diagnostics)
+    warnAt(fieldAt(field, 'deploy', 'replicas'), 'ignored, because `x-skein-autoscale` chooses the count', diagnostics)
   if (declared['x-skein-snapshots'] !== undefined && declared['x-skein-backup']?.snapshots !== undefined)
-    warn(fieldAt(field, 'x-skein-backup', 'cron'), 'ignored, because `x-skein-snapshots` sets the schedule', diagnostics)
+    warnAt(fieldAt(field, 'x-skein-backup', 'cron'), 'ignored, because `x-skein-snapshots` sets the schedule', diagnostics)
   return {
     name,
     labels: {
       ...deploy.labels,
-      ...defined({
+      ...omitUndefined({
         [imageLabel]: declared.image,
         [builtContainerLabel]: context.containers?.has(service.key) ? 'true' : undefined,
       }),
@@ -76,7 +76,7 @@ export function specOf(
       [namespaceLabel]: context.stack,
     },
     task,
-    ...defined({
+    ...omitUndefined({
       mode: ignoresReplicas ? undefined : mode,
       autoscale,
       placement: service.placement,
@@ -104,7 +104,7 @@ function networkModeOf({ network_mode: mode, networks }: FileService['declared']
 }
 
 function containerTask(
-  service: FileService & Relations,
+  service: FileService & ServiceRelations,
   { stack, networks }: FileContext,
   diagnostics: Diagnostics,
 ): TaskTemplate {
@@ -117,14 +117,14 @@ function containerTask(
   const joined = networkMode === undefined ? uses : []
   const hostNames = [key, declared.container_name ?? key, ...service.aliases]
   const aliases = Object.fromEntries(joined.map((use) => [use.name, [...new Set([...use.aliases, ...hostNames])]]))
-  return defined({
+  return omitUndefined({
     image: declared.image ?? name.toLowerCase(),
     command: unlessEmpty(declared.command),
     networks: unlessEmpty(Object.keys(aliases)),
     mounts: mountsOf(declared),
     container: {
       ...containerSettings(declared),
-      ...defined({ entrypoint: declared.entrypoint, networkMode, aliases: unlessEmpty(aliases) }),
+      ...omitUndefined({ entrypoint: declared.entrypoint, networkMode, aliases: unlessEmpty(aliases) }),
       labels: { ...declared.label_file, ...declared.labels, [namespaceLabel]: stack },
     },
   })
@@ -141,7 +141,7 @@ function commandTask(service: FileService, { stack, networks }: FileContext, dia
   if (command === undefined && !driver.images) requireCommand(service, diagnostics)
   const named = declared.networks?.map(({ name }) => name)
   const usual = defaultNetworkOf(networks, stack, driver)
-  return defined({
+  return omitUndefined({
     command,
     mounts: mountsOf(declared),
     networks: usual === defaultNetwork.name ? named : (unlessEmpty(named) ?? [usual]),
@@ -170,24 +170,24 @@ function requireCommand({ field, driver }: FileService, diagnostics: Diagnostics
 function resourcesOf({ declared, driver, field }: FileService, diagnostics: Diagnostics): TaskTemplate['resources'] {
   const { limits, reservations } = declared.deploy?.resources ?? {}
   if (limits !== undefined && !driver.limits)
-    warn(
+    warnAt(
       fieldAt(field, 'deploy', 'resources', 'limits'),
       `recorded, but the ${driver.name} driver does not enforce limits`,
       diagnostics,
     )
   // For Docker, 0 and -1 mean no limit. The cluster counts CPUs in thousandths.
   const amount = (value = 0): number | undefined => (value > 0 ? Math.max(value, 0.001) : undefined)
-  const reserve = defined({
+  const reserve = omitUndefined({
     cpus: amount(reservations?.cpus),
     memoryBytes: amount(reservations?.memory ?? declared.mem_reservation),
     generic: genericOf(reservations?.generic_resources, reservations?.devices, declared.gpus),
   })
-  const limit = defined({
+  const limit = omitUndefined({
     cpus: amount(limits?.cpus ?? declared.cpus),
     memoryBytes: amount(limits?.memory ?? declared.mem_limit),
     pids: amount(limits?.pids ?? declared.pids_limit),
   })
-  return unlessEmpty(defined({ reserve: unlessEmpty(reserve), limit: unlessEmpty(limit) }))
+  return unlessEmpty(omitUndefined({ reserve: unlessEmpty(reserve), limit: unlessEmpty(limit) }))
 }
 
 function restartOf({ declared, driver, field }: FileService, diagnostics: Diagnostics): RestartPolicy | undefined {
@@ -197,7 +197,7 @@ function restartOf({ declared, driver, field }: FileService, diagnostics: Diagno
   if (!driver.runsContainer || windowMs === 0 || windowMs > attemptsMax * delayMs) return policy
   // The cluster refuses such a policy. Swarm accepts it, and never reaches the limit.
   const reason = `${attemptsMax} restarts and their delays never fit into \`window\`, so restarts are not limited`
-  report(fieldAt(field, 'deploy', 'restart_policy', 'max_attempts'), reason, diagnostics)
+  reportNoEffect(fieldAt(field, 'deploy', 'restart_policy', 'max_attempts'), reason, diagnostics)
   return unlimited
 }
 
@@ -210,12 +210,12 @@ function portsOf(
   if (ports.length === 0) return undefined
   const at = fieldAt(field, 'ports')
   const networkMode = task.container?.networkMode
-  if (networkMode !== undefined) return report(at, `no ports are published in network mode ${networkMode}`, diagnostics)
+  if (networkMode !== undefined) return reportNoEffect(at, `no ports are published in network mode ${networkMode}`, diagnostics)
   // A fixed port allows one process on each node. Files for releases that ignored `ports` would lose their other replicas.
   const isFixed = !driver.runsContainer && ports.some(({ target, mode }) => target !== undefined && mode === undefined)
   if (!isFixed || replicas <= 1 || placement?.maxPerNode === 1) return ports
   const hint = 'write `- published: 8080` and listen on $PORT, or set `deploy.placement.max_replicas_per_node: 1`'
-  return report(at, `replicas on one node cannot listen on the same port; ${hint}`, diagnostics)
+  return reportNoEffect(at, `replicas on one node cannot listen on the same port; ${hint}`, diagnostics)
 }
 
 /** Reports templates that the nodes would not expand. */
@@ -231,7 +231,7 @@ function checkTemplates({ env = {}, command = [] }: TaskTemplate, { field }: Fil
   }
   const reason =
     'templates are filled in in `environment`, `hostname` and `volumes`, as by Docker; the command gets this text as it is'
-  if (command.some(hasTemplate)) warn(fieldAt(field, 'command'), reason, diagnostics)
+  if (command.some(hasTemplate)) warnAt(fieldAt(field, 'command'), reason, diagnostics)
 }
 
 /** An awaited service is not restarted. So `restart: "no"` holds even for a process, whose reader has reported that key. */

@@ -9,13 +9,13 @@ import {
   defaultImageDriver,
 } from '../../../../model/nodes/driver-abilities.js'
 import { declarationsForFiles } from '../../../../model/nodes/driver-status.js'
-import { type Diagnostics, recordError, report } from '../diagnostics.js'
-import { lacksDirectory } from '../enclosure.js'
-import { type Field, readDuration, readPairs, readText } from '../fields.js'
+import { type Diagnostics, recordError, reportNoEffect } from '../diagnostics.js'
+import { readDuration, readPairs, readText, type YamlField } from '../fields.js'
+import { lacksDirectory } from '../inline-files.js'
 import { knownServiceKeys, processHints } from '../keys.js'
-import { defined, mapOf, type Reader, readLabels, type Values } from '../readers.js'
+import { type FieldReader, type FieldValues, mapOf, omitUndefined, readLabels } from '../readers.js'
 import { entryOf, isNothing } from '../source/source.js'
-import type { Source } from '../source/source-tree.js'
+import type { SourceNode } from '../source/source-tree.js'
 import { readAutoscale } from './autoscale.js'
 import { readBackup, readSnapshots } from './backup.js'
 import { readCommand, readCommandOrEmpty } from './command.js'
@@ -43,9 +43,9 @@ export interface FileService {
   readonly key: string
   /** The name in the cluster. */
   readonly name: string
-  readonly field: Field
+  readonly field: YamlField
   readonly driver: FileDriver
-  readonly declared: Values<ReturnType<typeof commonKeys> & ReturnType<typeof containerKeys>>
+  readonly declared: FieldValues<ReturnType<typeof commonKeys> & ReturnType<typeof containerKeys>>
 }
 
 /**
@@ -54,10 +54,10 @@ export interface FileService {
  * @param containers The keys of the exceptions, which `built-containers` finds.
  */
 export function driverChooser(
-  services: readonly Source[],
+  services: readonly SourceNode[],
   declarations: Declarations = declarationsForFiles(),
   containers: ReadonlySet<string> = new Set(),
-): (service: Source, key: string) => FileDriver {
+): (service: SourceNode, key: string) => FileDriver {
   const otherwise = services.some((service) => evidentDriver(service) === defaultImageDriver)
     ? defaultImageDriver
     : defaultCommandDriver
@@ -73,7 +73,7 @@ export function driverChooser(
 }
 
 /** The driver that a service's own keys ask for. Undefined for `build` with a command. */
-export function evidentDriver(service: Source): string | undefined {
+export function evidentDriver(service: SourceNode): string | undefined {
   const named = entryOf(service, 'x-skein-driver')?.value
   if (named?.kind === 'scalar' && !isNothing(named)) return named.text
   if (has(service, 'image')) return defaultImageDriver
@@ -81,14 +81,14 @@ export function evidentDriver(service: Source): string | undefined {
   return has(service, 'command') || has(service, 'entrypoint') ? undefined : defaultImageDriver
 }
 
-function has(service: Source, key: string): boolean {
+function has(service: SourceNode, key: string): boolean {
   const entry = entryOf(service, key)
   return entry !== undefined && !isNothing(entry.value)
 }
 
 export function readService(
   key: string,
-  field: Field,
+  field: YamlField,
   driver: FileDriver,
   context: FileContext,
   diagnostics: Diagnostics,
@@ -114,7 +114,7 @@ export function serviceName(stack: string, key: string): string {
   return `${stack}_${key.replaceAll('.', '-')}`
 }
 
-function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networks, enclosure }: FileContext) {
+function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networks, inlineFiles }: FileContext) {
   return {
     profiles: () => undefined, // services with inactive profiles are already filtered out
     entrypoint: readCommandOrEmpty,
@@ -123,7 +123,7 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
     environment: (field, diagnostics) => readPairs(field, () => undefined, diagnostics),
     working_dir: (field, diagnostics) => {
       const path = readText(field, diagnostics)
-      if (path && !driver.runsContainer && lacksDirectory(path, field, enclosure, diagnostics)) return undefined
+      if (path && !driver.runsContainer && lacksDirectory(path, field, inlineFiles, diagnostics)) return undefined
       return path && resolveOnNode(driver.runsContainer ? '/' : lines.dirOf(field.line), path)
     },
     secrets: usesOf('secret', secrets, driver),
@@ -134,7 +134,9 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
       const health = readHealth(field, diagnostics)
       if (driver.runsContainer || health?.http || health?.tcp || (health?.command && driver.exec && !driver.isAssumed))
         return health
-      return health?.disabled ? undefined : report(field, `there is no check that the ${driver.name} driver can run`, diagnostics)
+      return health?.disabled
+        ? undefined
+        : reportNoEffect(field, `there is no check that the ${driver.name} driver can run`, diagnostics)
     },
     depends_on: readDependencies,
     gpus: readGpus,
@@ -153,16 +155,16 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
     'x-skein-backup': readBackup,
     'x-skein-snapshots': readSnapshots,
     'x-skein-autoscale': readAutoscale,
-  } satisfies Record<string, Reader<unknown>>
+  } satisfies Record<string, FieldReader<unknown>>
 }
 
 /** A command, or a map with `command`, `environment` and `timeout`. */
-function readPreDeploy(field: Field, diagnostics: Diagnostics) {
+function readPreDeploy(field: YamlField, diagnostics: Diagnostics) {
   if (field.source.kind !== 'map') return { command: readCommand(field, diagnostics) ?? [] }
   const {
     command = [],
     environment,
     timeout,
   } = mapOf({ command: readCommand, environment: readLabels, timeout: readDuration })(field, diagnostics)
-  return { command, ...defined({ env: environment, timeoutMs: timeout }) }
+  return { command, ...omitUndefined({ env: environment, timeoutMs: timeout }) }
 }

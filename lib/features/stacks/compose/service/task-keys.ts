@@ -2,12 +2,12 @@
 
 import type { TaskTemplate } from '../../../../model/spec/service.js'
 import type { Diagnostics } from '../diagnostics.js'
-import { type Field, readDuration, readText } from '../fields.js'
-import type { Reader } from '../readers.js'
+import { readDuration, readText, type YamlField } from '../fields.js'
+import type { FieldReader } from '../readers.js'
 import { readReady } from './health.js'
 
 type Row = {
-  [Name in keyof TaskTemplate]-?: { readonly field: Name; readonly read: Reader<NonNullable<TaskTemplate[Name]>> }
+  [Name in keyof TaskTemplate]-?: { readonly field: Name; readonly read: FieldReader<NonNullable<TaskTemplate[Name]>> }
 }[keyof TaskTemplate]
 
 const rows = {
@@ -32,7 +32,7 @@ export function plainTaskFields(declared: { readonly [Each in Key]?: unknown }):
 }
 
 /** `TERM` is SIGTERM, as for Docker. */
-function readSignal(field: Field, diagnostics: Diagnostics): string | undefined {
+function readSignal(field: YamlField, diagnostics: Diagnostics): string | undefined {
   const name = readText(field, diagnostics)
   return name !== undefined && /^[A-Z][A-Z0-9]*$/.test(name) && !name.startsWith('SIG') ? `SIG${name}` : name
 }

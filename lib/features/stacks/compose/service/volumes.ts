@@ -3,13 +3,13 @@ import { posix } from 'node:path'
 import type { Mount, VolumeMount } from '../../../../model/data/mount.js'
 import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Diagnostics, recordError, report } from '../diagnostics.js'
-import { type Field, readFlag, readMemory, readText, wrong } from '../fields.js'
+import { type Diagnostics, recordError, reportNoEffect } from '../diagnostics.js'
+import { readFlag, readMemory, readText, reportUnexpected, type YamlField } from '../fields.js'
 import { knownBindKeys, knownMountKeys } from '../keys.js'
-import { choiceOf, defined, mapOf, readFileMode, readLabels, readScalar, unlessEmpty } from '../readers.js'
+import { choiceOf, mapOf, omitUndefined, readFileMode, readLabels, readScalar, unlessEmpty } from '../readers.js'
 import { isNothing } from '../source/source.js'
-import type { Source } from '../source/source-tree.js'
-import { type Bases, hostPath, type ParsedMount, parseTmpfs, parseVolume, propagations } from '../values/mount-text.js'
+import type { SourceNode } from '../source/source-tree.js'
+import { type BaseDirs, hostPath, type ParsedMount, parseTmpfs, parseVolume, propagations } from '../values/mount-text.js'
 
 /** Maps a name in the file to the settings that every mount of the volume carries. */
 export type StackVolumes = ReadonlyMap<string, Pick<VolumeMount, 'source' | 'labels' | 'driver' | 'driverOptions' | 'shared'>>
@@ -23,32 +23,33 @@ const readDefinition = mapOf({
   // Ignoring this key would leave the user without the copies that they count on.
   'x-skein-backup': (field, diagnostics) =>
     recordError(field, 'belongs to the service that writes the volume; move it there', diagnostics),
-  'x-skein-snapshots': (field, diagnostics) => report(field, 'it belongs to the service that writes the volume', diagnostics),
+  'x-skein-snapshots': (field, diagnostics) =>
+    reportNoEffect(field, 'it belongs to the service that writes the volume', diagnostics),
 })
 
-export function readStackVolumes(root: Source, stack: string, diagnostics: Diagnostics): StackVolumes {
+export function readStackVolumes(root: SourceNode, stack: string, diagnostics: Diagnostics): StackVolumes {
   const volumes = definitionsOf(root, 'volumes', diagnostics).map((field) => {
     const declared = isNothing(field.source) ? {} : readDefinition(field, diagnostics)
     const { name: source, isExternal } = identityOf(declared, field.key, stack)
     const labels = { ...declared.labels, [namespaceLabel]: stack }
-    const settings = defined({ labels, driver: declared.driver, driverOptions: unlessEmpty(declared.driver_opts) })
+    const settings = omitUndefined({ labels, driver: declared.driver, driverOptions: unlessEmpty(declared.driver_opts) })
     return [field.key, { source, ...(!isExternal && settings), ...(declared['x-skein-shared'] && { shared: true }) }] as const
   })
   return new Map(volumes)
 }
 
 /** One item of a service's `volumes:`. */
-export function readMount(field: Field, volumes: StackVolumes, bases: Bases, diagnostics: Diagnostics): Mount | undefined {
+export function readMount(field: YamlField, volumes: StackVolumes, bases: BaseDirs, diagnostics: Diagnostics): Mount | undefined {
   const mount = field.source.kind === 'map' ? readLongForm(field, bases, diagnostics) : readShortForm(field, bases, diagnostics)
   if (mount?.type !== 'volume' || mount.source === undefined) return mount
   const volume = volumes.get(mount.source)
   if (volume !== undefined)
-    return { ...mount, ...volume, ...defined({ labels: unlessEmpty({ ...mount.labels, ...volume.labels }) }) }
+    return { ...mount, ...volume, ...omitUndefined({ labels: unlessEmpty({ ...mount.labels, ...volume.labels }) }) }
   const hint = `add \`volumes: {${mount.source}: {}}\`, or write ./${mount.source} for a directory`
   return recordError(field, `no volume ${mount.source} at the top level; ${hint}`, diagnostics)
 }
 
-export function readTmpfs(field: Field, diagnostics: Diagnostics): Mount | undefined {
+export function readTmpfs(field: YamlField, diagnostics: Diagnostics): Mount | undefined {
   const text = readText(field, diagnostics)
   return text === undefined ? undefined : reportIgnored(parseTmpfs(text), field, diagnostics)
 }
@@ -58,15 +59,16 @@ export function lastPerTarget(mounts: readonly Mount[]): readonly Mount[] {
   return [...new Map(mounts.map((mount) => [posix.resolve('/', mount.target), mount])).values()]
 }
 
-function readShortForm(field: Field, bases: Bases, diagnostics: Diagnostics): Mount | undefined {
+function readShortForm(field: YamlField, bases: BaseDirs, diagnostics: Diagnostics): Mount | undefined {
   const parsed = field.source.kind === 'scalar' ? parseVolume(field.source.text, bases) : undefined
   return parsed
     ? reportIgnored(parsed, field, diagnostics)
-    : wrong(field, '[SOURCE:]TARGET[:ro], as data:/var/lib/data', diagnostics)
+    : reportUnexpected(field, '[SOURCE:]TARGET[:ro], as data:/var/lib/data', diagnostics)
 }
 
-function reportIgnored({ mount, ignored }: ParsedMount<Mount>, field: Field, diagnostics: Diagnostics): Mount {
-  if (ignored.length > 0) report(field, `${mount.target} is mounted without the option ${ignored.join(', ')}`, diagnostics)
+function reportIgnored({ mount, ignored }: ParsedMount<Mount>, field: YamlField, diagnostics: Diagnostics): Mount {
+  if (ignored.length > 0)
+    reportNoEffect(field, `${mount.target} is mounted without the option ${ignored.join(', ')}`, diagnostics)
   return mount
 }
 
@@ -90,22 +92,22 @@ const readMountKeys = mapOf(
   knownMountKeys,
 )
 
-function readLongForm(field: Field, bases: Bases, diagnostics: Diagnostics): Mount | undefined {
+function readLongForm(field: YamlField, bases: BaseDirs, diagnostics: Diagnostics): Mount | undefined {
   const declared = readMountKeys(field, diagnostics)
   const { type = 'volume', source, target, read_only: readOnly, bind, volume, tmpfs } = declared
   const shared = declared['x-skein-shared'] || undefined
   if (target === undefined) return recordError(field, 'missing `target`, the path in the container', diagnostics)
   switch (type) {
     case 'volume':
-      return { type, target, ...defined({ source, readOnly, noCopy: volume?.nocopy, labels: volume?.labels, shared }) }
+      return { type, target, ...omitUndefined({ source, readOnly, noCopy: volume?.nocopy, labels: volume?.labels, shared }) }
     case 'tmpfs':
-      return { type, target, ...defined({ readOnly, sizeBytes: tmpfs?.size, mode: tmpfs?.mode }) }
+      return { type, target, ...omitUndefined({ readOnly, sizeBytes: tmpfs?.size, mode: tmpfs?.mode }) }
     case 'bind': {
       if (source === undefined) return recordError(field, 'missing `source`, the path on the node', diagnostics)
-      const options = defined({ readOnly, propagation: bind?.propagation, createSource: bind?.create_host_path, shared })
+      const options = omitUndefined({ readOnly, propagation: bind?.propagation, createSource: bind?.create_host_path, shared })
       return { type, source: hostPath(source, bases), target, ...options }
     }
     default:
-      return report(field, `mounts of type ${type} are not supported; nothing is mounted at ${target}`, diagnostics)
+      return reportNoEffect(field, `mounts of type ${type} are not supported; nothing is mounted at ${target}`, diagnostics)
   }
 }

@@ -3,7 +3,7 @@
  * multiply a small file, so a limit on the file's size alone bounds neither time nor memory.
  */
 import type { Place } from '../../../../model/stacks/note.js'
-import type { Source, SourceList, SourceMap } from './source-tree.js'
+import type { SourceList, SourceMap, SourceNode } from './source-tree.js'
 
 /** About 500,000 values, which take a few seconds and 300 MB to print. The largest public stacks use a fiftieth of this. */
 export const budgetBytes = 64 * 1024 * 1024
@@ -13,7 +13,7 @@ export const valueBytes = 128
 export const depthMax = 64
 
 /** Ends the reading at once, because going on would take the time that the budget saves. */
-export class OverBudget extends Error {
+export class OverBudgetError extends Error {
   readonly location: Place
 
   constructor({ path, line }: Place, reason: string) {
@@ -22,15 +22,18 @@ export class OverBudget extends Error {
   }
 }
 
-export class Budget {
+export class ParseBudget {
   #leftBytes = budgetBytes
 
-  /** @throws {OverBudget} */
+  /** @throws {OverBudgetError} */
   spend(bytes: number, place: Place): void {
     this.#leftBytes -= bytes
     if (this.#leftBytes >= 0) return
     const limit = `${budgetBytes / 1024 / 1024} MiB, counting ${valueBytes} bytes for each value`
-    throw new OverBudget(place, `with its aliases, variables, ranges and other files, the stack grows past ${limit}; split it`)
+    throw new OverBudgetError(
+      place,
+      `with its aliases, variables, ranges and other files, the stack grows past ${limit}; split it`,
+    )
   }
 }
 
@@ -44,24 +47,24 @@ interface Extent {
   readonly sizes: readonly number[]
 }
 
-const extents = new WeakMap<Source, Extent>()
+const extents = new WeakMap<SourceNode, Extent>()
 
 /** Takes time in proportion to the values not measured before. Measure an anchor before its aliases, so the recursion stays flat. */
-export function depthOf(source: Source): number {
+export function depthOf(source: SourceNode): number {
   return source.kind === 'scalar' ? 0 : extentOf(source).depth
 }
 
 /** What it costs to walk the whole value. */
-export function totalBytesOf(source: Source): number {
+export function totalBytesOf(source: SourceNode): number {
   return sizeAt(source, readDepth + 1)
 }
 
 /** What it costs the readers to walk the value. */
-export function readBytesOf(source: Source): number {
+export function readBytesOf(source: SourceNode): number {
   return sizeAt(source, readDepth)
 }
 
-function sizeAt(source: Source, levels: number): number {
+function sizeAt(source: SourceNode, levels: number): number {
   return source.kind === 'scalar' ? valueBytes + source.text.length : (extentOf(source).sizes[levels] as number)
 }
 

@@ -3,10 +3,10 @@
  * later merges, so that only values that are used give one.
  */
 import { pathTo } from '../../../../model/validate.js'
-import { type Diagnostics, warn } from '../diagnostics.js'
-import type { Field } from '../fields.js'
+import { type Diagnostics, warnAt } from '../diagnostics.js'
+import type { YamlField } from '../fields.js'
 import { isNothing } from './source.js'
-import type { Source, SourceEntry, SourceList, SourceMap } from './source-tree.js'
+import type { SourceEntry, SourceList, SourceMap, SourceNode } from './source-tree.js'
 
 /** The maps in which values can have a caveat. Elsewhere a number is read as a number. */
 const textMaps =
@@ -16,7 +16,7 @@ const repeatCaveat = 'skein uses this value, and Compose an inherited one, becau
 const dependencyDefaults: Readonly<Record<string, string>> = { condition: 'service_started', required: 'true' }
 
 /** For Compose, naming a dependency again in a list resets its options. */
-export function withDependencyCaveats(merged: Source, over: Source): Source {
+export function withDependencyCaveats(merged: SourceNode, over: SourceNode): SourceNode {
   if (over.kind !== 'list') return merged
   const named = new Set(over.items.map(scalarText))
   return mapEntries(merged, ({ key: service, value: options }) =>
@@ -32,16 +32,16 @@ export function withDependencyCaveats(merged: Source, over: Source): Source {
 }
 
 /** For Compose, a later address of a host is added to the earlier ones. */
-export function withHostCaveats(merged: Source, base: Source): Source {
+export function withHostCaveats(merged: SourceNode, base: SourceNode): SourceNode {
   const earlier = new Map(base.kind === 'map' ? base.entries.map(({ key, value }) => [key, value]) : listedHosts(base))
   const caveat = 'skein keeps only the later address of this host, and Compose also keeps the earlier one'
   return mapEntries(merged, ({ key, value }) => {
     const before = earlier.get(key)
     const retained = itemsOf(value).map(scalarText)
-    const isLost = (address: Source) =>
+    const isLost = (address: SourceNode) =>
       address.kind === 'scalar' && (address.caveat === caveat || !retained.includes(address.text))
     if (before === undefined || !itemsOf(before).some(isLost)) return value
-    const marked = (address: Source): Source => (address.kind === 'scalar' ? { ...address, caveat } : address)
+    const marked = (address: SourceNode): SourceNode => (address.kind === 'scalar' ? { ...address, caveat } : address)
     return value.kind === 'list' ? { ...value, items: value.items.map(marked) } : marked(value)
   })
 }
@@ -79,40 +79,40 @@ export function withRepeatedItems(merged: SourceList, base: SourceList): SourceL
 }
 
 /** Warns of the caveats in a service or another definition. */
-export function warnOfCaveats({ path, source }: Pick<Field, 'path' | 'source'>, diagnostics: Diagnostics, keys = ''): void {
+export function warnOfCaveats({ path, source }: Pick<YamlField, 'path' | 'source'>, diagnostics: Diagnostics, keys = ''): void {
   if (source.kind !== 'map') return
   for (const { key, line, value } of source.entries) {
     const at = { path: pathTo(path, key), line, source: value }
     if (value.kind === 'list' && value.items.some((item) => item.kind === 'scalar' && item.isRepeated))
-      warn(at, repeatCaveat, diagnostics)
+      warnAt(at, repeatCaveat, diagnostics)
     else if (parents.test(keys)) warnOfCaveats(at, diagnostics, `${keys}.${key}`)
     else if (textMaps.test(keys) || (keys.startsWith('.depends_on.') && value.kind === 'scalar')) {
       const [caveat] = (value.kind === 'list' ? value.items : [value]).flatMap(
         (item) => (item.kind === 'scalar' && item.caveat) || [],
       )
-      if (caveat !== undefined) warn(at, caveat, diagnostics)
+      if (caveat !== undefined) warnAt(at, caveat, diagnostics)
     }
   }
 }
 
-function listedHosts(list: Source): readonly (readonly [string, Source])[] {
+function listedHosts(list: SourceNode): readonly (readonly [string, SourceNode])[] {
   return itemsOf(list).flatMap((item) => {
     const [host = '', text] = scalarText(item)?.split('=') ?? []
     return text === undefined ? [] : [[host, { kind: 'scalar', line: item.line, value: text, text }] as const]
   })
 }
 
-function mapEntries(source: Source, change: (entry: SourceEntry) => Source): Source {
+function mapEntries(source: SourceNode, change: (entry: SourceEntry) => SourceNode): SourceNode {
   return source.kind === 'map'
     ? { ...source, entries: source.entries.map((entry) => ({ ...entry, value: change(entry) })) }
     : source
 }
 
-function itemsOf(source: Source): readonly Source[] {
+function itemsOf(source: SourceNode): readonly SourceNode[] {
   if (source.kind === 'list') return source.items
   return isNothing(source) ? [] : [source]
 }
 
-function scalarText(source: Source): string | undefined {
+function scalarText(source: SourceNode): string | undefined {
   return source.kind === 'scalar' ? source.text : undefined
 }

@@ -2,7 +2,7 @@
 
 import { type DecodedText, encodingHint } from '../../../../base/text/decode-text.js'
 import type { StackMode } from '../../../../model/stacks/stack-mode.js'
-import { type Environment, InterpolationError, interpolate, type LookUp, TooLong, valueIn } from './interpolate.js'
+import { type Environment, InterpolationError, interpolate, type LookUp, TooLongError, valueIn } from './interpolate.js'
 
 /** The variables that `parseEnvFile` has read, and the problems in its lines. */
 export interface EnvFile {
@@ -89,7 +89,7 @@ export function readEnvText({ text: input, damaged }: DecodedText, env: Environm
   let inherited: string | undefined
   const earlier: LookUp = (name) => {
     const found = variables.get(name)
-    if (found?.isTooLong) throw new TooLong()
+    if (found?.isTooLong) throw new TooLongError()
     inherited ??= found?.caveat && `it uses ${name}, where ${commentCaveat}`
     return found?.value
   }

@@ -1,8 +1,8 @@
 /** Reads the file of an option `--env-file`. Unlike `.env`, it must exist, and all its lines must be valid. */
 import { SkeinError } from '../../../../base/errors.js'
 import { type DecodedText, decodeText } from '../../../../base/text/decode-text.js'
-import { type ReadFile, readFailureReason } from './contents.js'
 import { type EnvNote, type EnvText, envFileBytesMax, problemsOf } from './env-file.js'
+import { type ReadFile, readFailureReason } from './referenced-files.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION with the file and the first line that is wrong */
 export async function readEnvOption(file: string, read: ReadFile, parse: (text: DecodedText) => EnvText): Promise<EnvText> {

@@ -1,8 +1,8 @@
 /** Gives a service its variables: those of `env_file`, under those of `environment`. */
 
 import { pathTo } from '../../../../model/validate.js'
-import type { Field } from '../fields.js'
-import type { Reading } from '../reading.js'
+import type { YamlField } from '../fields.js'
+import type { ParseContext } from '../parse-context.js'
 import { readEnvFiles } from '../service/env-files.js'
 import { totalBytesOf } from './budget.js'
 import type { LookUp } from './interpolate.js'
@@ -10,10 +10,10 @@ import { asMap } from './merge.js'
 import { entryOf, isNothing, withValue } from './source.js'
 import type { SourceEntry, SourceMap } from './source-tree.js'
 
-type Service = Field & { readonly source: SourceMap }
+type Service = YamlField & { readonly source: SourceMap }
 
 /** Replaces `env_file` by entries of `environment`. Keys without a value take the shell's value. */
-export function withEnvironment(field: Service, reading: Reading): SourceMap {
+export function withEnvironment(field: Service, reading: ParseContext): SourceMap {
   const rest = field.source.entries.filter(({ key }) => !['env_file', 'environment'].includes(key))
   const [files, input] = [entryOf(field.source, 'env_file'), entryOf(field.source, 'environment')]
   const pairs = input && asMap(input.value)
@@ -43,7 +43,7 @@ export function withEnvironment(field: Service, reading: Reading): SourceMap {
 }
 
 /** Looks up the build arguments without a value. An invalid list is left for `readBuild` to report. */
-export function withBuildArguments({ path, source }: Service, reading: Reading): SourceMap {
+export function withBuildArguments({ path, source }: Service, reading: ParseContext): SourceMap {
   const at = pathTo(pathTo(path, 'build'), 'args')
   return withValue(source, 'build', (build) =>
     build.kind !== 'map'
@@ -56,7 +56,7 @@ export function withBuildArguments({ path, source }: Service, reading: Reading):
 }
 
 /** Looks up the keys without a value. */
-export function withShellValues(pairs: SourceMap, path: string, { variables, diagnostics }: Reading): SourceMap {
+export function withShellValues(pairs: SourceMap, path: string, { variables, diagnostics }: ParseContext): SourceMap {
   const entries = pairs.entries.map((entry): SourceEntry => {
     if (entry.value.kind !== 'scalar' || !isNothing(entry.value)) return entry
     const { key, line } = entry

@@ -25,7 +25,7 @@ const depthMax = 32
 const charsMax = 4 * 1024 * 1024
 
 /** Unlike other refusals, this one also rejects every later variable that uses the value. */
-export class TooLong extends InterpolationError {
+export class TooLongError extends InterpolationError {
   override readonly message = `with its variables the value is longer than ${charsMax} characters`
 }
 
@@ -44,7 +44,7 @@ export function interpolate(text: string, variables: Environment | LookUp): Inte
     return { ok: true, text: evaluate(parts, lookUp, unset), unset }
   } catch (error) {
     if (error instanceof InterpolationError)
-      return { ok: false, why: error.message, ...(error instanceof TooLong && { isTooLong: true }) }
+      return { ok: false, why: error.message, ...(error instanceof TooLongError && { isTooLong: true }) }
     throw error
   }
 }
@@ -110,7 +110,7 @@ function evaluate(parts: readonly Part[], lookUp: LookUp, unset: string[]): stri
   let text = ''
   for (const part of parts) {
     text += typeof part === 'string' ? part : textOf(part, lookUp, unset)
-    if (text.length > charsMax) throw new TooLong()
+    if (text.length > charsMax) throw new TooLongError()
   }
   return text
 }

@@ -3,7 +3,7 @@ import { posix } from 'node:path'
 import type { StackMode } from '../../../../model/stacks/stack-mode.js'
 import { withDependencyCaveats, withHostCaveats, withRepeatCaveats, withRepeatedItems } from './caveats.js'
 import { entryOf, isNothing } from './source.js'
-import type { Source, SourceEntry, SourceMap } from './source-tree.js'
+import type { SourceEntry, SourceMap, SourceNode } from './source-tree.js'
 
 /** Lists that a later file replaces as a whole. */
 const wholes: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test', 'x-skein-pre-deploy', 'before'])
@@ -44,7 +44,7 @@ export function mergeStacks(base: SourceMap, over: SourceMap, dialect: StackMode
 }
 
 /** Merges two definitions of one service, or of a network, volume, secret or config. `extends` and `include` use this too. */
-export function mergeServices(base: Source, over: Source, dialect: StackMode): Source {
+export function mergeServices(base: SourceNode, over: SourceNode, dialect: StackMode): SourceNode {
   if (isNothing(over)) return base
   if (base.kind !== 'map' || over.kind !== 'map') return over
   return mergeMaps(base, over, (key, first, second) => mergeSettings(key, first, second, dialect))
@@ -53,7 +53,7 @@ export function mergeServices(base: Source, over: Source, dialect: StackMode): S
 /** Removes the entries tagged `!reset`. Call it after the last merge. */
 export function withoutResets(root: SourceMap, { endsFile = false } = {}): SourceMap {
   const done = new Map<SourceMap, SourceMap>() // an anchor is one object, however often it is used
-  const settled = (value: Source): Source =>
+  const settled = (value: SourceNode): SourceNode =>
     endsFile && value.kind === 'list' && value.replaced ? { ...value, replaced: [] } : value
   const visit = (source: SourceMap): SourceMap => {
     const before = done.get(source)
@@ -72,7 +72,7 @@ export function withoutResets(root: SourceMap, { endsFile = false } = {}): Sourc
   return visit(root)
 }
 
-type Merge = (key: string, base: Source, over: Source) => Source
+type Merge = (key: string, base: SourceNode, over: SourceNode) => SourceNode
 
 function mergeMaps(base: SourceMap, over: SourceMap, merge: Merge): SourceMap {
   const merged = new Map(base.entries.map((entry) => [entry.key, entry]))
@@ -91,7 +91,7 @@ function mergeEntries(base: SourceEntry, over: SourceEntry, merge: Merge): Sourc
 }
 
 /** These rules hold only for a service's own keys. A variable or a label may have the same name. */
-function mergeSettings(key: string, base: Source, over: Source, dialect: StackMode): Source {
+function mergeSettings(key: string, base: SourceNode, over: SourceNode, dialect: StackMode): SourceNode {
   const merge = dialect === 'compose' ? mergeAsCompose : mergeAsSwarm
   if (shortLists.has(key) || (key === 'label_file' && dialect === 'compose')) return merge(key, asList(base), asList(over))
   if (key === 'depends_on') return withDependencyCaveats(merge(key, base, over), over)
@@ -99,17 +99,17 @@ function mergeSettings(key: string, base: Source, over: Source, dialect: StackMo
   return key === 'logging' && changesDriver(base, over) ? over : merge(key, base, over)
 }
 
-function asList(value: Source): Source {
+function asList(value: SourceNode): SourceNode {
   return textOf(value) === undefined ? value : { kind: 'list', line: value.line, items: [value] }
 }
 
 /** The engine refuses a container with the options of another log driver. */
-function changesDriver(base: Source, over: Source): boolean {
+function changesDriver(base: SourceNode, over: SourceNode): boolean {
   const [first, second] = [base, over].map((logging) => textOf(entryOf(logging, 'driver')?.value))
   return first !== undefined && second !== undefined && first !== second
 }
 
-function mergeAsSwarm(key: string, base: Source, over: Source): Source {
+function mergeAsSwarm(key: string, base: SourceNode, over: SourceNode): SourceNode {
   if (isEmpty(over)) return base
   if (isEmpty(base) || wholes.has(key)) return over
   if (key === 'build' && base.kind !== over.kind) return mergeServices(asBuildMap(base), asBuildMap(over), 'swarm')
@@ -129,7 +129,7 @@ function mergeAsSwarm(key: string, base: Source, over: Source): Source {
 }
 
 /** @see Compose specification, "Merge and override" */
-function mergeAsCompose(key: string, base: Source, over: Source): Source {
+function mergeAsCompose(key: string, base: SourceNode, over: SourceNode): SourceNode {
   if (commands.has(key)) return over
   const [first, second] = pairs.has(key) ? [asMap(base), asMap(over)] : []
   if (first !== undefined && second !== undefined) {
@@ -153,7 +153,7 @@ function mergeAsCompose(key: string, base: Source, over: Source): Source {
 }
 
 /** What makes two items of a list the same for Compose. The readers of ports and env files know more about theirs. */
-function identityOf(list: string, item: Source): string | undefined {
+function identityOf(list: string, item: SourceNode): string | undefined {
   const text = textOf(item)
   const [folder, source] = [uses.get(list), text ?? textAt(item, 'source')]
   if (folder !== undefined && source !== undefined) return posix.resolve(folder, textAt(item, 'target') ?? source)
@@ -163,18 +163,18 @@ function identityOf(list: string, item: Source): string | undefined {
 }
 
 /** `build: DIR` is short for `build: {context: DIR}`. */
-function asBuildMap(value: Source): Source {
+function asBuildMap(value: SourceNode): SourceNode {
   const { line } = value
   return value.kind === 'scalar' ? { kind: 'map', line, entries: [{ key: 'context', line, value }] } : value
 }
 
 /** An empty value or an empty list does not override an earlier value. Only `!reset` clears it. */
-function isEmpty(source: Source): boolean {
+function isEmpty(source: SourceNode): boolean {
   return isNothing(source) || (source.kind === 'list' && source.items.length === 0)
 }
 
 /** Converts `[A=1, B]` to `{A: 1, B: }`. Returns undefined for invalid input, which the field's reader reports later. */
-export function asMap(source: Source): SourceMap | undefined {
+export function asMap(source: SourceNode): SourceMap | undefined {
   if (source.kind === 'map') return source
   if (source.kind !== 'list') return undefined
   const entries = new Map<string, SourceEntry>()
@@ -190,7 +190,7 @@ export function asMap(source: Source): SourceMap | undefined {
 }
 
 /** For Swarm, an item of a list replaces the earlier file's items that share one of these names. */
-function namesOf(list: string, item: Source): readonly string[] {
+function namesOf(list: string, item: SourceNode): readonly string[] {
   const text = textOf(item)
   const [folder, source] = [uses.get(list), text ?? textAt(item, 'source')]
   if (folder !== undefined && source !== undefined) return [source, posix.resolve(folder, textAt(item, 'target') ?? source)]
@@ -202,11 +202,11 @@ function namesOf(list: string, item: Source): readonly string[] {
   return text === undefined ? [] : [text]
 }
 
-function textAt(item: Source, key: string): string | undefined {
+function textAt(item: SourceNode, key: string): string | undefined {
   const value = entryOf(item, key)?.value
   return value?.kind === 'scalar' && !isNothing(value) ? value.text : undefined
 }
 
-function textOf(item: Source | undefined): string | undefined {
+function textOf(item: SourceNode | undefined): string | undefined {
   return item?.kind === 'scalar' && typeof item.value === 'string' ? item.value : undefined
 }

@@ -4,16 +4,16 @@ import { dirname, resolve } from '../../../../base/paths.js'
 import { encodingHint } from '../../../../base/text/decode-text.js'
 import type { Note } from '../../../../model/stacks/note.js'
 import { pathTo } from '../../../../model/validate.js'
-import { type Field, readMap, readText, wrong } from '../fields.js'
+import { readMap, readText, reportUnexpected, type YamlField } from '../fields.js'
 import { knownNowhere } from '../keys.js'
 import { nearest } from '../nearest.js'
-import type { Reading } from '../reading.js'
+import type { ParseContext } from '../parse-context.js'
 import { totalBytesOf, valueBytes } from './budget.js'
-import type { Content } from './contents.js'
 import { withEnvironment } from './environment.js'
 import { mergeServices, withoutResets } from './merge.js'
+import type { FileContent } from './referenced-files.js'
 import { entryOf, interpolateSource, parseSource, withServices } from './source.js'
-import type { Source, SourceEntry, SourceMap } from './source-tree.js'
+import type { SourceEntry, SourceMap, SourceNode } from './source-tree.js'
 
 /** One file of services. */
 interface Origin {
@@ -21,19 +21,19 @@ interface Origin {
   readonly file: string | undefined
   /** Absolute; relative paths start here. */
   readonly dir: string
-  readonly services: Source | undefined
-  readonly included?: Source | undefined
+  readonly services: SourceNode | undefined
+  readonly included?: SourceNode | undefined
 }
 
 /** Longer chains of `extends` are taken for a mistake. */
 const extendsMax = 32
 
 export class ServiceFiles {
-  readonly #reading: Reading
+  readonly #reading: ParseContext
   /** Files named by `extends`, by absolute path. */
   readonly #others = new Map<string, Origin | undefined>()
 
-  constructor(reading: Reading) {
+  constructor(reading: ParseContext) {
     this.#reading = reading
   }
 
@@ -51,7 +51,7 @@ export class ServiceFiles {
     return withServices(root, (service) => this.#complete(service, origin, 0))
   }
 
-  #complete({ key, line, value }: SourceEntry, origin: Origin, depth: number): Source {
+  #complete({ key, line, value }: SourceEntry, origin: Origin, depth: number): SourceNode {
     if (value.kind !== 'map') return value
     const { dialect, diagnostics } = this.#reading
     const field = {
@@ -71,7 +71,7 @@ export class ServiceFiles {
   }
 
   /** Swarm reads env files before any merge. Files with a problem stay listed, so that only an active service reports it. */
-  #withEarlyEnvironment(field: Field & { readonly source: SourceMap }): SourceMap {
+  #withEarlyEnvironment(field: YamlField & { readonly source: SourceMap }): SourceMap {
     const problems: Note[] = []
     const service = withEnvironment(field, { ...this.#reading, diagnostics: { ...this.#reading.diagnostics, problems } })
     const files = entryOf(field.source, 'env_file')
@@ -83,20 +83,20 @@ export class ServiceFiles {
   }
 
   /** `extends: NAME`, or a map of `service` and `file`. */
-  #baseOf(at: Field, origin: Origin, depth: number): Source | undefined {
+  #baseOf(at: YamlField, origin: Origin, depth: number): SourceNode | undefined {
     const { diagnostics } = this.#reading
-    let service: Field | undefined = at.source.kind === 'map' ? undefined : at
-    let file: Field | undefined
+    let service: YamlField | undefined = at.source.kind === 'map' ? undefined : at
+    let file: YamlField | undefined
     const readers = {
-      service: (child: Field) => {
+      service: (child: YamlField) => {
         service = child
       },
-      file: (child: Field) => {
+      file: (child: YamlField) => {
         file = child
       },
     }
     if (at.source.kind === 'map') readMap(at, readers, knownNowhere, diagnostics)
-    if (service === undefined) return wrong(at, 'the name of a service, or a map of `service` and `file`', diagnostics)
+    if (service === undefined) return reportUnexpected(at, 'the name of a service, or a map of `service` and `file`', diagnostics)
     const name = readText(service, diagnostics)
     const fileName = file && readText(file, diagnostics)
     if (name === undefined || (file !== undefined && fileName === undefined)) return undefined
@@ -120,7 +120,7 @@ export class ServiceFiles {
   }
 
   /** Reads a file named by `extends`. Undefined if it is not loaded yet, or after recording a problem. */
-  #otherFile(path: string, { path: keyPath, line }: Field): Origin | undefined {
+  #otherFile(path: string, { path: keyPath, line }: YamlField): Origin | undefined {
     if (this.#others.has(path)) return this.#others.get(path)
     const { contents, lines, diagnostics, variables } = this.#reading
     const content = contents.get(path)
@@ -139,7 +139,7 @@ export class ServiceFiles {
 }
 
 /** Returns the text with `\n` line endings. Any invalid byte is an error, because the line's meaning is then unknown. */
-export function textOf(content: Content): string | { readonly why: string } {
+export function textOf(content: FileContent): string | { readonly why: string } {
   if (!('text' in content)) return content
   const [first] = content.damaged
   if (first === undefined) return content.text.replace(/\r\n?/g, '\n')

@@ -1,7 +1,7 @@
 /** A YAML file as a tree whose values know their lines. */
 
 /** A YAML document as plain data with line numbers. Anchors and merge keys are already resolved. */
-export type Source = SourceMap | SourceList | SourceScalar
+export type SourceNode = SourceMap | SourceList | SourceScalar
 
 export interface SourceMap {
   readonly kind: 'map'
@@ -15,7 +15,7 @@ export interface SourceEntry {
   readonly key: string
   /** Line of the key. */
   readonly line: number
-  readonly value: Source
+  readonly value: SourceNode
   /** Set by the tags `!reset` and `!override`. A merge then discards the value from earlier files. */
   readonly merge?: 'reset' | 'override'
 }
@@ -23,9 +23,9 @@ export interface SourceEntry {
 export interface SourceList {
   readonly kind: 'list'
   readonly line: number
-  readonly items: readonly Source[]
+  readonly items: readonly SourceNode[]
   /** The items that `extends` has replaced in this file. */
-  readonly replaced?: readonly Source[]
+  readonly replaced?: readonly SourceNode[]
 }
 
 export interface SourceScalar {

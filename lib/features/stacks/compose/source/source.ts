@@ -2,8 +2,8 @@ import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node,
 import { messageOf } from '../../../../base/errors.js'
 import { pathTo } from '../../../../model/validate.js'
 import type { Diagnostics } from '../diagnostics.js'
-import { depthMax, depthOf, OverBudget, readBytesOf, valueBytes } from './budget.js'
-import type { Source, SourceEntry, SourceMap, SourceScalar } from './source-tree.js'
+import { depthMax, depthOf, OverBudgetError, readBytesOf, valueBytes } from './budget.js'
+import type { SourceEntry, SourceMap, SourceNode, SourceScalar } from './source-tree.js'
 import { unquotedCaveat } from './unquoted.js'
 import type { Variables } from './variables.js'
 
@@ -30,7 +30,7 @@ function usualMistake(text: string): { readonly line: number; readonly why: stri
 }
 
 /** Like `parseDocuments`, for a file that may hold only one. */
-export function parseSource(text: string, diagnostics: Diagnostics, linesBefore = 0): Source | undefined {
+export function parseSource(text: string, diagnostics: Diagnostics, linesBefore = 0): SourceNode | undefined {
   const [first, second] = parseDocuments(text, diagnostics, linesBefore)
   if (second === undefined) return first
   diagnostics.problems.push({
@@ -43,9 +43,9 @@ export function parseSource(text: string, diagnostics: Diagnostics, linesBefore 
 
 /**
  * Parses YAML. Syntax errors, duplicate keys and unknown aliases become problems. An empty or unparsable text has no documents.
- * @param linesBefore Added to every line number (see `LineBook`).
+ * @param linesBefore Added to every line number (see `LineIndex`).
  */
-export function parseDocuments(text: string, diagnostics: Diagnostics, linesBefore = 0): readonly Source[] {
+export function parseDocuments(text: string, diagnostics: Diagnostics, linesBefore = 0): readonly SourceNode[] {
   diagnostics.budget.spend(fileBytes + characterBytes * text.length, { path: '', line: linesBefore + 1 })
   const before = diagnostics.problems.length
   const lines = new LineCounter()
@@ -76,7 +76,7 @@ export function parseDocuments(text: string, diagnostics: Diagnostics, linesBefo
 }
 
 class Reader {
-  readonly #anchors = new Map<string, Source>()
+  readonly #anchors = new Map<string, SourceNode>()
   readonly #lineAt: (offset: number) => number
   readonly #diagnostics: Diagnostics
 
@@ -85,7 +85,7 @@ class Reader {
     this.#diagnostics = diagnostics
   }
 
-  read(node: Node | null, path: string, depth: number, lineOfKey: number): Source {
+  read(node: Node | null, path: string, depth: number, lineOfKey: number): SourceNode {
     const line = node?.range ? this.#lineAt(node.range[0]) : lineOfKey
     const nothing: SourceScalar = { kind: 'scalar', line, value: null, text: '' }
     if (node === null) return nothing
@@ -95,14 +95,14 @@ class Reader {
       // An anchor is known once its node has been read, so a node cannot contain itself.
       if (target === undefined) return this.#reject(path, line, `*${node.source} refers to no anchor above it`) ?? nothing
       if (depthOf(target) <= depthMax) return target
-      throw new OverBudget({ path, line }, `with *${node.source} the value is nested more than ${depthMax} deep`)
+      throw new OverBudgetError({ path, line }, `with *${node.source} the value is nested more than ${depthMax} deep`)
     }
     const source = this.#readOwn(node, path, depth, line) ?? nothing
     if ('anchor' in node && typeof node.anchor === 'string') this.#anchors.set(node.anchor, source)
     return source
   }
 
-  #readOwn(node: Node, path: string, depth: number, line: number): Source | undefined {
+  #readOwn(node: Node, path: string, depth: number, line: number): SourceNode | undefined {
     if (isMap(node)) return { kind: 'map', line, entries: this.#readPairs(node.items, path, depth, line) }
     if (isSeq(node)) {
       const items = node.items.map((item, index) => this.read(item as Node | null, pathTo(path, index), depth + 1, line))
@@ -148,7 +148,7 @@ class Reader {
   }
 
   /** What `<<: *anchor` or `<<: [*a, *b]` brings in; earlier ones win (YAML 1.1 merge key). */
-  #mergedEntries(value: Source, path: string, line: number): readonly SourceEntry[] {
+  #mergedEntries(value: SourceNode, path: string, line: number): readonly SourceEntry[] {
     const maps = value.kind === 'list' ? value.items : [value]
     return maps.flatMap((map) => {
       if (map.kind !== 'map') return this.#reject(pathTo(path, '<<'), line, 'merges maps only') ?? []
@@ -169,16 +169,16 @@ export function isUsersKey(key: string): boolean {
 }
 
 /** Interpolates every string. Skips top-level `x-` keys, whose content is interpolated where an alias uses it. */
-export function interpolateSource(root: Source, variables: Variables, diagnostics: Diagnostics): Source {
-  const done = new Map<Source, Source>() // an anchor is one object however often it is used: replaced once, reported once
-  const visit = (source: Source, path: string): Source => {
+export function interpolateSource(root: SourceNode, variables: Variables, diagnostics: Diagnostics): SourceNode {
+  const done = new Map<SourceNode, SourceNode>() // an anchor is one object however often it is used: replaced once, reported once
+  const visit = (source: SourceNode, path: string): SourceNode => {
     const after = done.get(source) ?? replace(source, path)
     done.set(source, after)
     // A printed stack repeats a text wherever an alias names it, at any depth.
     if (after.kind === 'scalar') diagnostics.budget.spend(after.text.length, { path, line: after.line })
     return after
   }
-  const replace = (source: Source, path: string): Source => {
+  const replace = (source: SourceNode, path: string): SourceNode => {
     if (source.kind === 'list') return { ...source, items: source.items.map((item, index) => visit(item, pathTo(path, index))) }
     if (source.kind === 'map') {
       const entries = source.entries.map((entry) => {
@@ -197,7 +197,7 @@ export function interpolateSource(root: Source, variables: Variables, diagnostic
 }
 
 /** Pays for the written-out size of each service or other definition. Nothing reads the values of top-level `x-` keys. */
-function pay(root: Source, { budget }: Diagnostics): void {
+function pay(root: SourceNode, { budget }: Diagnostics): void {
   if (root.kind !== 'map') return
   for (const { key, line, value } of root.entries) {
     if (isUsersKey(key)) continue
@@ -208,19 +208,19 @@ function pay(root: Source, { budget }: Diagnostics): void {
   }
 }
 
-export function entryOf(source: Source, key: string): SourceEntry | undefined {
+export function entryOf(source: SourceNode, key: string): SourceEntry | undefined {
   return source.kind === 'map' ? source.entries.find((each) => each.key === key) : undefined
 }
 
 /** Replaces the value of a key, if the map has that key. */
-export function withValue(map: SourceMap, key: string, change: (value: Source) => Source): SourceMap {
+export function withValue(map: SourceMap, key: string, change: (value: SourceNode) => SourceNode): SourceMap {
   return { ...map, entries: map.entries.map((entry) => (entry.key === key ? { ...entry, value: change(entry.value) } : entry)) }
 }
 
 /** Changes each service that is a map. `readService` reports the others. */
 export function withServices(
   root: SourceMap,
-  change: (service: SourceEntry & { readonly value: SourceMap }) => Source,
+  change: (service: SourceEntry & { readonly value: SourceMap }) => SourceNode,
 ): SourceMap {
   return withValue(root, 'services', (services) => {
     if (services.kind !== 'map') return services
@@ -233,6 +233,6 @@ export function withServices(
 }
 
 /** Whether the value is null, as for a `key:` whose children are all commented out. */
-export function isNothing(source: Source): boolean {
+export function isNothing(source: SourceNode): boolean {
   return source.kind === 'scalar' && source.value === null
 }

@@ -4,16 +4,16 @@ import { basename, dirname, resolve } from '../../../../base/paths.js'
 import type { Place } from '../../../../model/stacks/note.js'
 import { pathTo } from '../../../../model/validate.js'
 import { recordError } from '../diagnostics.js'
-import { type Field, readMap, readText, readTexts, wrong } from '../fields.js'
+import { readMap, readText, readTexts, reportUnexpected, type YamlField } from '../fields.js'
 import { knownNowhere } from '../keys.js'
+import type { ParseContext } from '../parse-context.js'
 import { oneOrListOf } from '../readers.js'
-import type { Reading } from '../reading.js'
 import { depthMax, totalBytesOf, valueBytes } from './budget.js'
 import { withShellValues } from './environment.js'
 import { asMap, mergeServices, mergeStacks, withoutResets } from './merge.js'
 import { ServiceFiles, textOf } from './services.js'
 import { entryOf, interpolateSource, isNothing, parseDocuments, withServices, withValue } from './source.js'
-import type { Source, SourceEntry, SourceMap } from './source-tree.js'
+import type { SourceEntry, SourceMap, SourceNode } from './source-tree.js'
 
 /** One of the files of a stack. */
 export interface StackText {
@@ -23,14 +23,18 @@ export interface StackText {
 }
 
 /** The YAML documents of some files, in their order. */
-export interface Documents {
-  readonly sources: readonly Source[]
+export interface YamlDocuments {
+  readonly sources: readonly SourceNode[]
   /** A file has a syntax error. */
   readonly isBroken: boolean
 }
 
 /** @param dir The absolute base for relative paths. */
-export function parseTexts(texts: readonly StackText[], dir: string, { diagnostics, lines, variables }: Reading): Documents {
+export function parseTexts(
+  texts: readonly StackText[],
+  dir: string,
+  { diagnostics, lines, variables }: ParseContext,
+): YamlDocuments {
   const problemsBefore = diagnostics.problems.length
   const sources = texts.flatMap(({ file, text }) => parseDocuments(text, diagnostics, lines.add(file, text, dir, variables)))
   return { sources, isBroken: diagnostics.problems.length > problemsBefore }
@@ -41,18 +45,18 @@ export function parseTexts(texts: readonly StackText[], dir: string, { diagnosti
  * @param includedBy Absolute paths of the files that include these, to detect cycles.
  */
 export function mergeDocuments(
-  { sources, isBroken }: Documents,
+  { sources, isBroken }: YamlDocuments,
   dir: string,
-  reading: Reading,
+  reading: ParseContext,
   includedBy: readonly string[] = [],
 ): SourceMap | undefined {
   const { diagnostics, variables, dialect } = reading
   const services = new ServiceFiles(reading)
-  const defined = new Map<string, Source>()
+  const defined = new Map<string, SourceNode>()
   let merged: SourceMap | undefined
   for (const parsed of sources) {
     const source = interpolateSource(parsed, variables, diagnostics)
-    if (source.kind !== 'map') return wrong({ path: '', line: source.line, source }, 'a map', diagnostics)
+    if (source.kind !== 'map') return reportUnexpected({ path: '', line: source.line, source }, 'a map', diagnostics)
     const own: SourceMap = { ...source, entries: source.entries.filter(({ key }) => key !== 'include') }
     const included = includedIn(source, dir, reading, includedBy)
     const complete =
@@ -74,7 +78,7 @@ export function mergeDocuments(
 }
 
 /** For Swarm, an empty service hides its earlier settings from later files. If none follows, it changes nothing. */
-function withEmptyServices(root: SourceMap, defined: ReadonlyMap<string, Source>): SourceMap {
+function withEmptyServices(root: SourceMap, defined: ReadonlyMap<string, SourceNode>): SourceMap {
   const entries = servicesIn(root).map((entry) =>
     isNothing(entry.value) ? { ...entry, value: defined.get(entry.key) ?? entry.value } : entry,
   )
@@ -100,7 +104,7 @@ function withBuildContexts(root: SourceMap): SourceMap {
 }
 
 /** The definitions of the files under `include`, each read in its own directory. */
-function includedIn(root: SourceMap, dir: string, reading: Reading, includedBy: readonly string[]): SourceMap | undefined {
+function includedIn(root: SourceMap, dir: string, reading: ParseContext, includedBy: readonly string[]): SourceMap | undefined {
   const include = entryOf(root, 'include')
   if (include === undefined || isNothing(include.value)) return undefined
   let all: SourceMap = { kind: 'map', line: include.line, entries: [] }
@@ -120,7 +124,7 @@ function includedIn(root: SourceMap, dir: string, reading: Reading, includedBy: 
 }
 
 /** The including file overrides what it includes. */
-function overIncluded(own: SourceMap, included: SourceMap | undefined, reading: Reading): SourceMap {
+function overIncluded(own: SourceMap, included: SourceMap | undefined, reading: ParseContext): SourceMap {
   if (included === undefined) return own
   return joined(own, included, { path: 'include', line: included.line }, reading, (_, over, base) =>
     over.merge !== undefined ? over : { ...over, value: mergeServices(base.value, over.value, reading.dialect) },
@@ -128,19 +132,19 @@ function overIncluded(own: SourceMap, included: SourceMap | undefined, reading: 
 }
 
 /** A path, or a map of `path`, `project_directory` and `env_file`. */
-function readIncluded(at: Field, dir: string, reading: Reading, includedBy: readonly string[]): SourceMap | undefined {
+function readIncluded(at: YamlField, dir: string, reading: ParseContext, includedBy: readonly string[]): SourceMap | undefined {
   const { diagnostics, contents, variables, dialect } = reading
   let paths: readonly string[] = []
   let explicitDir: string | undefined
   let envFiles: readonly string[] = []
   const readers = {
-    path: (child: Field) => {
+    path: (child: YamlField) => {
       paths = child.source.kind === 'list' ? (readTexts(child, diagnostics) ?? []) : [readText(child, diagnostics) ?? '']
     },
-    project_directory: (child: Field) => {
+    project_directory: (child: YamlField) => {
       explicitDir = readText(child, diagnostics)
     },
-    env_file: (child: Field) => {
+    env_file: (child: YamlField) => {
       envFiles = oneOrListOf(readText)(child, diagnostics) ?? []
     },
   }
@@ -184,7 +188,7 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
 }
 
 /** Compose looks up a listed variable without a value in the `.env` of the included file, and all others in the project's. */
-function withOwnValues(root: SourceMap, reading: Reading): SourceMap {
+function withOwnValues(root: SourceMap, reading: ParseContext): SourceMap {
   return withServices(root, ({ key, value }) =>
     withValue(value, 'environment', (input) => {
       const pairs = asMap(input)
@@ -202,7 +206,7 @@ function joined(
   root: SourceMap,
   included: SourceMap,
   at: Place,
-  { diagnostics }: Reading,
+  { diagnostics }: ParseContext,
   settle: (path: string, own: SourceEntry, other: SourceEntry) => SourceEntry,
 ): SourceMap {
   const entries = new Map(root.entries.map((entry) => [entry.key, entry]))
@@ -224,7 +228,7 @@ function joined(
   return { ...root, entries: [...entries.values()] }
 }
 
-function plain(source: Source): unknown {
+function plain(source: SourceNode): unknown {
   if (source.kind === 'scalar') return source.text
   if (source.kind === 'list') return source.items.map(plain)
   return new Map(source.entries.map(({ key, value }) => [key, plain(value)]))

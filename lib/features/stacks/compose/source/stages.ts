@@ -3,13 +3,13 @@
 import { basename } from '../../../../base/paths.js'
 import { pathTo } from '../../../../model/validate.js'
 import { definitionsOf } from '../definitions.js'
-import { emptyDiagnostics, warn } from '../diagnostics.js'
+import { emptyDiagnostics, warnAt } from '../diagnostics.js'
+import type { ParseContext } from '../parse-context.js'
 import { inactiveAmong } from '../profiles.js'
-import type { Reading } from '../reading.js'
 import { warnOfCaveats } from './caveats.js'
 import { withBuildArguments, withEnvironment } from './environment.js'
 import { entryOf, withServices } from './source.js'
-import type { Source, SourceMap } from './source-tree.js'
+import type { SourceMap, SourceNode } from './source-tree.js'
 import { mergeDocuments, parseTexts, type StackText } from './stack-source.js'
 
 export interface ProjectContext {
@@ -24,7 +24,7 @@ export interface ProjectContext {
 export function readProject(
   texts: readonly StackText[],
   { stack: input, dir, enable }: ProjectContext,
-  reading: Reading,
+  reading: ParseContext,
 ): { readonly stack: string; readonly source: SourceMap | undefined; readonly inactive: ReadonlySet<string> } {
   const { dialect, variables, diagnostics } = reading
   const documents = parseTexts(texts, dir, reading)
@@ -56,22 +56,22 @@ export function asStackName(text: string): string {
 }
 
 /** COMPOSE_PROJECT_NAME, the file's `name`, or the name of the directory. */
-function defaultName(written: string | undefined, dir: string, { dialect, variables, diagnostics }: Reading): string {
+function defaultName(written: string | undefined, dir: string, { dialect, variables, diagnostics }: ParseContext): string {
   const at = { path: 'name', line: 1 }
   const set = variables.valueOf('COMPOSE_PROJECT_NAME', at, diagnostics)
   const name = asStackName(set || (dialect === 'compose' ? written?.toLowerCase() : written) || basename(dir).toLowerCase())
   if (dialect === 'compose' && set && set !== name.toLowerCase())
-    warn(at, `Compose rejects COMPOSE_PROJECT_NAME unless it has only a-z, 0-9, - and _; skein uses ${name}`, diagnostics)
+    warnAt(at, `Compose rejects COMPOSE_PROJECT_NAME unless it has only a-z, 0-9, - and _; skein uses ${name}`, diagnostics)
   return name || 'stack'
 }
 
 /** Interpolating the whole file reports the problems of this text. */
-function writtenName(sources: readonly Source[], { variables }: Reading): string | undefined {
+function writtenName(sources: readonly SourceNode[], { variables }: ParseContext): string | undefined {
   const text = sources.map(nameIn).findLast(Boolean)
   return text && variables.fillIn(text, { path: 'name', line: 1 }, emptyDiagnostics())
 }
 
-function nameIn(source: Source): string | undefined {
+function nameIn(source: SourceNode): string | undefined {
   const name = entryOf(source, 'name')?.value
   return name?.kind === 'scalar' ? name.text : undefined
 }

@@ -1,13 +1,13 @@
 import type { Note } from '../../../../model/stacks/note.js'
 import type { Diagnostics } from '../diagnostics.js'
-import type { Contents } from './contents.js'
 import { type EnvText, type EnvVariable, readEnvText, settingsAmong, valuesOf } from './env-file.js'
 import { type Environment, InterpolationError, interpolate, type LookUp, valueIn } from './interpolate.js'
+import type { ReferencedFiles } from './referenced-files.js'
 
 interface DotEnv {
   /** A later file wins, and may use the variables of earlier ones. */
   readonly paths: readonly string[]
-  readonly contents: Contents
+  readonly contents: ReferencedFiles
   /** Its COMPOSE_ variables apply from its first line. */
   readonly exportsSettings?: boolean
 }

@@ -2,12 +2,12 @@
 
 import { fieldAt } from '../readers.js'
 import type { FileService } from '../service/service.js'
-import { itemsOf, type Label, type Labels } from './traefik-labels.js'
+import { itemsOf, type TraefikLabel, type TraefikLabels } from './traefik-labels.js'
 
 export const publicEntryPoints = ['web', 'websecure', 'http', 'https']
 const flag = /--entrypoints\.(\w+)\.http\.(middlewares|tls\.options)(?:\[\d+\])?[= ]["']?((?:, *|[-\w@.])+)/gi
 
-export interface EntrySetting extends Label {
+export interface EntrySetting extends TraefikLabel {
   readonly entryPoint: string
   /** `middlewares` or `tls.options`. */
   readonly key: string
@@ -30,11 +30,11 @@ export function entrySettingsOf({ declared, field }: FileService): readonly Entr
 
 /** The labels as if each router named the guards of its entry points itself. */
 export function withEntryGuards(
-  labels: Labels,
+  labels: TraefikLabels,
   routers: readonly string[],
   settings: readonly EntrySetting[],
-  mayGuard: (middleware: Label) => boolean,
-): Labels {
+  mayGuard: (middleware: TraefikLabel) => boolean,
+): TraefikLabels {
   const result = new Map(labels)
   for (const router of routers) {
     const named = itemsOf(labels.get(`${router}.entrypoints`)).map((name) => name.toLowerCase())

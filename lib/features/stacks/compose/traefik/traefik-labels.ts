@@ -3,20 +3,20 @@
 import type { Place } from '../../../../model/stacks/note.js'
 import type { Route } from '../../../../model/traffic/http-route.js'
 import { hostForm, pathForm } from '../../../../model/traffic/http-route.js'
-import { defined, fieldAt } from '../readers.js'
+import { fieldAt, omitUndefined } from '../readers.js'
 import type { FileService } from '../service/service.js'
 
-export interface Label {
+export interface TraefikLabel {
   readonly value: string
   readonly location: Place
 }
 
 /** By name in lower case, because Traefik ignores the case. */
-export type Labels = ReadonlyMap<string, Label>
+export type TraefikLabels = ReadonlyMap<string, TraefikLabel>
 
 /** A list that is written as `name[0]`, `name[1]` becomes one label `name` with commas. */
-export function labelsOf({ declared, field }: FileService): Labels {
-  const labels = new Map<string, Label>()
+export function labelsOf({ declared, field }: FileService): TraefikLabels {
+  const labels = new Map<string, TraefikLabel>()
   const add = (written: Readonly<Record<string, string>> | undefined, ...keys: string[]): void => {
     for (const [key, value] of Object.entries(written ?? {})) {
       const name = key.toLowerCase().replace(/\[\d+\]$/, '')
@@ -31,11 +31,11 @@ export function labelsOf({ declared, field }: FileService): Labels {
 }
 
 /** Traefik reads these spellings as false. */
-export function isOff(label: Label | undefined): boolean {
+export function isOff(label: TraefikLabel | undefined): boolean {
   return /^(?:false|f|0)$/i.test(label?.value ?? '')
 }
 
-export function itemsOf(label: Label | undefined): readonly string[] {
+export function itemsOf(label: TraefikLabel | undefined): readonly string[] {
   return (label?.value.split(',') ?? []).map((item) => item.trim()).filter((item) => item !== '')
 }
 
@@ -53,7 +53,7 @@ export function parseRule(rule: string, count: (routes: number) => void): readon
     }
     const [hosts, paths] = [terms.get('Host') ?? [undefined], terms.get('PathPrefix') ?? [undefined]]
     count(hosts.length * paths.length)
-    for (const host of hosts) for (const path of paths) routes.push(defined({ host: host?.toLowerCase(), path }))
+    for (const host of hosts) for (const path of paths) routes.push(omitUndefined({ host: host?.toLowerCase(), path }))
   }
   return routes
 }

@@ -7,18 +7,18 @@ import { routeOptionFields } from '../../../../model/traffic/route-option-fields
 import { isRestricted, type RouteOptions } from '../../../../model/traffic/route-options.js'
 import { check } from '../../../../model/validate.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Diagnostics, recordError, report } from '../diagnostics.js'
-import { defined, unlessEmpty } from '../readers.js'
+import { type Diagnostics, recordError, reportNoEffect } from '../diagnostics.js'
+import { omitUndefined, unlessEmpty } from '../readers.js'
 import type { FileContext } from '../service/file-context.js'
 import type { DesiredPayload } from '../service/payloads.js'
 import type { FileService } from '../service/service.js'
 import { type EntrySetting, entrySettingsOf } from './entry-points.js'
-import { isOff, itemsOf, type Label, type Labels, labelsOf } from './traefik-labels.js'
-import { middlewareKinds, Settings } from './traefik-options.js'
+import { isOff, itemsOf, labelsOf, type TraefikLabel, type TraefikLabels } from './traefik-labels.js'
+import { middlewareKinds, TraefikSettings } from './traefik-options.js'
 
 export interface Middleware {
   /** Its labels, without `traefik.http.middlewares.NAME.`. */
-  readonly labels: Labels
+  readonly labels: TraefikLabels
   readonly options: RouteOptions
   /** Why no route may be made for a router that uses it. */
   readonly blocker?: string
@@ -39,8 +39,8 @@ export class Middlewares {
   readonly #context: Pick<FileContext, 'stack' | 'secrets'>
   readonly #diagnostics: Diagnostics
   /** The labels of each middleware, by its name and by the service that defines it. */
-  readonly #definitions = new Map<string, Map<string, Map<string, Label>>>()
-  readonly #read = new Map<Labels, Middleware>()
+  readonly #definitions = new Map<string, Map<string, Map<string, TraefikLabel>>>()
+  readonly #read = new Map<TraefikLabels, Middleware>()
   /** Caches `#shared`. */
   readonly #found = new Map<string, Middleware>()
 
@@ -53,15 +53,15 @@ export class Middlewares {
       for (const [written, label] of isOff(labels.get('traefik.enable')) ? [] : labels) {
         const [, name, key = ''] = definition.exec(written) ?? []
         if (name === undefined) continue
-        const byService = this.#definitions.get(name) ?? new Map<string, Map<string, Label>>()
-        byService.set(service.key, (byService.get(service.key) ?? new Map<string, Label>()).set(key, label))
+        const byService = this.#definitions.get(name) ?? new Map<string, Map<string, TraefikLabel>>()
+        byService.set(service.key, (byService.get(service.key) ?? new Map<string, TraefikLabel>()).set(key, label))
         this.#definitions.set(name, byService)
       }
     }
   }
 
   /** The middlewares that a label names, in their order, with the members of each chain in its place. */
-  listed(label: Label | undefined, service: FileService): readonly Middleware[] {
+  listed(label: TraefikLabel | undefined, service: FileService): readonly Middleware[] {
     let chained = 0
     const expand = (name: string): readonly Middleware[] => {
       const middleware = this.#find(name, service)
@@ -84,24 +84,24 @@ export class Middlewares {
 
   #shared(name: string): Middleware {
     const [first, ...others] = this.#definitions.get(name)?.values() ?? []
-    const values = (labels: Labels) => new Map([...labels].map(([key, { value }]) => [key, value]))
+    const values = (labels: TraefikLabels) => new Map([...labels].map(([key, { value }]) => [key, value]))
     if (first === undefined) return unusable(`no service of the stack defines the middleware ${name}, which may restrict access`)
     if (others.every((other) => isDeepStrictEqual(values(other), values(first)))) return this.#middleware(name, first)
     return unusable(`several services define the middleware ${name} in different ways`)
   }
 
-  #middleware(name: string, labels: Labels): Middleware {
+  #middleware(name: string, labels: TraefikLabels): Middleware {
     const middleware = this.#read.get(labels) ?? this.#readMiddleware(name, labels)
     this.#read.set(labels, middleware)
     return middleware
   }
 
-  #readMiddleware(name: string, labels: Labels): Middleware {
+  #readMiddleware(name: string, labels: TraefikLabels): Middleware {
     const [kindName = '', second] = new Set([...labels.keys()].map((key) => key.split('.')[0] ?? ''))
     const kind = Object.hasOwn(middlewareKinds, kindName) ? middlewareKinds[kindName] : undefined
     if (second !== undefined) return unusable(`the middleware ${name} is both ${kindName} and ${second}`)
     if (kind === undefined) return unusable(`the middleware ${name} is ${kindName}, which may restrict access`)
-    const settings = new Settings(labels, `${kindName}.`)
+    const settings = new TraefikSettings(labels, `${kindName}.`)
     const input = kind.read(settings)
     const users = input.basicAuth && this.#usersOf(name, settings)
     if (users?.blocker !== undefined) return unusable(users.blocker)
@@ -111,16 +111,16 @@ export class Middlewares {
     const fault = faultOf(options)
     if (fault !== undefined) {
       // Such a guard may be valid for a Traefik that runs in the stack, so it costs only the routes.
-      if (!isRestricted(options)) recordError(([...labels.values()] as [Label])[0].location, fault, this.#diagnostics)
+      if (!isRestricted(options)) recordError(([...labels.values()] as [TraefikLabel])[0].location, fault, this.#diagnostics)
       return unusable(`the middleware ${name} cannot be used (${fault})`)
     }
     for (const label of settings.unread.values())
-      report(label.location, 'routes do not use this Traefik label', this.#diagnostics)
+      reportNoEffect(label.location, 'routes do not use this Traefik label', this.#diagnostics)
     return { labels, options, ...(kindName === 'chain' && { members: settings.list('middlewares') ?? [] }) }
   }
 
   /** A spec names a secret, so the users in a label become a secret of the stack. */
-  #usersOf(name: string, settings: Settings): { readonly secret?: string; readonly blocker?: string } {
+  #usersOf(name: string, settings: TraefikSettings): { readonly secret?: string; readonly blocker?: string } {
     const { stack, secrets } = this.#context
     const [label, file] = [settings.label('users'), settings.text('usersfile')]
     if (file !== undefined) {
@@ -157,11 +157,11 @@ export function faultOf(options: RouteOptions): string | undefined {
 }
 
 /** Undefined if both have a guard of one kind, and the guards differ. Otherwise the later options win. */
-export function combined<Options extends RouteOptions>(first: Options, second: Options): Options | undefined {
+export function mergeRouteOptions<Options extends RouteOptions>(first: Options, second: Options): Options | undefined {
   const differs = (name: keyof RouteOptions): boolean =>
     first[name] !== undefined && second[name] !== undefined && !isDeepStrictEqual(first[name], second[name])
   if ((['allow', 'rateLimit', 'basicAuth', 'forwardAuth'] as const).some(differs)) return undefined
-  const headers = defined({
+  const headers = omitUndefined({
     requestHeaders: unlessEmpty({ ...first.requestHeaders, ...second.requestHeaders }),
     // A response passes the middlewares in reverse order.
     responseHeaders: unlessEmpty({ ...second.responseHeaders, ...first.responseHeaders }),

@@ -1,22 +1,22 @@
 /** Turns one of Traefik's middlewares, or the sticky cookie of its services, into options of a route. Pure. */
 import { framingHeader } from '../../../../model/traffic/route-option-fields.js'
 import type { RouteOptions } from '../../../../model/traffic/route-options.js'
-import { defined, unlessEmpty } from '../readers.js'
+import { omitUndefined, unlessEmpty } from '../readers.js'
 import { parseDurationMs } from '../values/duration.js'
-import { isOff, itemsOf, type Label, type Labels } from './traefik-labels.js'
+import { isOff, itemsOf, type TraefikLabel, type TraefikLabels } from './traefik-labels.js'
 
 /** The labels below one prefix. It remembers which of them were read. */
-export class Settings {
-  readonly unread: Map<string, Label>
-  readonly #all: Labels
+export class TraefikSettings {
+  readonly unread: Map<string, TraefikLabel>
+  readonly #all: TraefikLabels
 
-  constructor(labels: Labels, prefix: string) {
+  constructor(labels: TraefikLabels, prefix: string) {
     const own = [...labels].filter(([name]) => `${name}.`.startsWith(prefix))
     this.#all = new Map(own.map(([name, label]) => [name.slice(prefix.length), label]))
     this.unread = new Map(this.#all)
   }
 
-  label(key: string): Label | undefined {
+  label(key: string): TraefikLabel | undefined {
     this.unread.delete(key)
     return this.#all.get(key)
   }
@@ -48,20 +48,20 @@ export class Settings {
   }
 }
 
-export interface Kind {
+export interface MiddlewareKind {
   /** Basic auth lacks its secret, which `traefik-middlewares` adds. */
-  read(settings: Settings): RouteOptions
+  read(settings: TraefikSettings): RouteOptions
   /** The settings that guard nothing, so that the route is made although they have no effect. */
   readonly harmless: RegExp
 }
 
 const anything = /^/
-const addressList: Kind = {
+const addressList: MiddlewareKind = {
   read: (settings) => ({ allow: settings.list('sourcerange') ?? [] }),
   harmless: /^rejectstatuscode$/,
 }
 
-export const middlewareKinds: Readonly<Record<string, Kind>> = {
+export const middlewareKinds: Readonly<Record<string, MiddlewareKind>> = {
   // A route with a certificate redirects to HTTPS by itself. `traefik` reads these two kinds.
   redirectscheme: {
     read(settings) {
@@ -93,7 +93,7 @@ export const middlewareKinds: Readonly<Record<string, Kind>> = {
   ratelimit: { read: rateLimitOf, harmless: /^$/ },
   compress: {
     read(settings) {
-      const input = defined({
+      const input = omitUndefined({
         minBytes: settings.count('minresponsebodybytes'),
         types: settings.list('includedcontenttypes'),
         exceptTypes: settings.list('excludedcontenttypes'),
@@ -104,7 +104,7 @@ export const middlewareKinds: Readonly<Record<string, Kind>> = {
   },
   headers: {
     read: (settings) =>
-      defined({
+      omitUndefined({
         requestHeaders: unlessEmpty(settings.headers('customrequestheaders')),
         responseHeaders: unlessEmpty({ ...settings.headers('customresponseheaders'), ...securityHeaders(settings) }),
         cors: corsOf(settings),
@@ -115,7 +115,7 @@ export const middlewareKinds: Readonly<Record<string, Kind>> = {
     read: (settings) => ({
       basicAuth: {
         secret: 'users',
-        ...defined({
+        ...omitUndefined({
           realm: settings.text('realm'),
           userHeader: settings.text('headerfield'),
           removeHeader: settings.flag('removeheader'),
@@ -128,7 +128,7 @@ export const middlewareKinds: Readonly<Record<string, Kind>> = {
     read(settings) {
       settings.label('trustforwardheader') // the peer's trusted proxies decide that
       const lists = { requestHeaders: settings.list('authrequestheaders'), responseHeaders: settings.list('authresponseheaders') }
-      return { forwardAuth: { url: settings.text('address') ?? '', ...defined(lists) } }
+      return { forwardAuth: { url: settings.text('address') ?? '', ...omitUndefined(lists) } }
     },
     harmless:
       /^(?:addauthcookiestoresponse|headerfield|maxbodysize|maxresponsebodysize|preservelocationheader|tls\.insecureskipverify)$/,
@@ -136,14 +136,14 @@ export const middlewareKinds: Readonly<Record<string, Kind>> = {
 }
 
 /** With Traefik's defaults: no limit without an average, and a burst of 1. A malformed value becomes NaN, which the model refuses. */
-function rateLimitOf(settings: Settings): RouteOptions {
+function rateLimitOf(settings: TraefikSettings): RouteOptions {
   const [requests, burst] = [Number(settings.text('average') ?? 0), Number(settings.text('burst') ?? 1)]
   const period = settings.text('period') ?? '1s'
   const periodMs = parseDurationMs(/^\d+$/.test(period) ? `${period}s` : period) ?? Number.NaN
   return requests === 0 ? {} : { rateLimit: { requests, periodMs: periodMs === 0 ? 1_000 : periodMs, burst: Math.max(burst, 1) } }
 }
 
-function securityHeaders(settings: Settings): Readonly<Record<string, string>> {
+function securityHeaders(settings: TraefikSettings): Readonly<Record<string, string>> {
   const when = (key: string, value: string): string | undefined => (settings.flag(key) ? value : undefined)
   const [seconds, frames, filter] = [
     settings.count('stsseconds'),
@@ -152,7 +152,7 @@ function securityHeaders(settings: Settings): Readonly<Record<string, string>> {
   ]
   const transport = [`max-age=${seconds}`, when('stsincludesubdomains', 'includeSubDomains'), when('stspreload', 'preload')]
   settings.label('forcestsheader') // it is always sent, and browsers ignore it over HTTP
-  return defined({
+  return omitUndefined({
     'strict-transport-security': seconds === undefined ? undefined : transport.filter(Boolean).join('; '),
     'x-frame-options': settings.text('customframeoptionsvalue') ?? frames,
     'x-content-type-options': when('contenttypenosniff', 'nosniff'),
@@ -167,13 +167,13 @@ function securityHeaders(settings: Settings): Readonly<Record<string, string>> {
   })
 }
 
-function corsOf(settings: Settings): RouteOptions['cors'] {
+function corsOf(settings: TraefikSettings): RouteOptions['cors'] {
   const origins = settings.list('accesscontrolalloworiginlist')
   if (origins === undefined) return undefined
   settings.label('addvaryheader') // it is always sent
   return {
     origins,
-    ...defined({
+    ...omitUndefined({
       methods: settings.list('accesscontrolallowmethods'),
       headers: settings.list('accesscontrolallowheaders'),
       expose: settings.list('accesscontrolexposeheaders'),
@@ -184,10 +184,10 @@ function corsOf(settings: Settings): RouteOptions['cors'] {
 }
 
 /** @param settings Those below `loadbalancer.sticky`. */
-export function stickyOf(settings: Settings): RouteOptions['sticky'] {
+export function stickyOf(settings: TraefikSettings): RouteOptions['sticky'] {
   if (settings.unread.size === 0) return undefined
   if ([settings.flag(''), settings.flag('cookie')].includes(false)) return undefined
-  const input = defined({
+  const input = omitUndefined({
     cookie: settings.text('cookie.name'),
     maxAgeMs: settings.count('cookie.maxage', 1000),
     secure: settings.flag('cookie.secure'),

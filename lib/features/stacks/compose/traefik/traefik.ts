@@ -3,14 +3,14 @@
 import type { Place } from '../../../../model/stacks/note.js'
 import { hostPatterns, isBelow, pathForm, type Route, routeKey, sharesHost } from '../../../../model/traffic/http-route.js'
 import { isRestricted, type RouteOptions } from '../../../../model/traffic/route-options.js'
-import { type Diagnostics, emptyDiagnostics, recordError, report, warn, withhold } from '../diagnostics.js'
-import { defined, unlessEmpty } from '../readers.js'
+import { type Diagnostics, emptyDiagnostics, recordError, reportNoEffect, reportWithheldRoutes, warnAt } from '../diagnostics.js'
+import { omitUndefined, unlessEmpty } from '../readers.js'
 import type { FileService } from '../service/service.js'
-import { OverBudget } from '../source/budget.js'
+import { OverBudgetError } from '../source/budget.js'
 import { publicEntryPoints, withEntryGuards } from './entry-points.js'
-import { isOff, itemsOf, type Label, type Labels, labelsOf, parseRule } from './traefik-labels.js'
-import { combined, faultOf, type Middleware, type Middlewares } from './traefik-middlewares.js'
-import { middlewareKinds, Settings, stickyOf } from './traefik-options.js'
+import { isOff, itemsOf, labelsOf, parseRule, type TraefikLabel, type TraefikLabels } from './traefik-labels.js'
+import { faultOf, type Middleware, type Middlewares, mergeRouteOptions } from './traefik-middlewares.js'
+import { middlewareKinds, stickyOf, TraefikSettings } from './traefik-options.js'
 
 const routerLabel = /^(traefik\.http\.routers\.[^.]+)\./
 const portLabel = /^traefik\.http\.services\.([^.]+)\.loadbalancer\.server\.port$/
@@ -44,7 +44,7 @@ interface Router {
 }
 
 interface Reading {
-  readonly labels: Labels
+  readonly labels: TraefikLabels
   readonly diagnostics: Diagnostics
   readonly count: Count
   /** The middlewares of a router, in its order. */
@@ -78,12 +78,12 @@ export function traefikRoutes(
     if (uses === undefined || blocker === undefined) continue
     const { all } = merged(read(emptyDiagnostics()))
     const message = `no routes are made, because ${blocker}; write \`x-skein-routes\``
-    withhold(uses.location, message, { keys: all.map(routeKey), routes: all }, diagnostics)
+    reportWithheldRoutes(uses.location, message, { keys: all.map(routeKey), routes: all }, diagnostics)
     return undefined
   }
   for (const [name, { location, value }] of labels)
     if (!portLabel.test(name) && !otherKnownLabel.test(name) && !isKnownMiddleware(name) && !knownScheme.test(`${name}=${value}`))
-      report(location, 'routes do not use this Traefik label; see `x-skein-routes`', diagnostics)
+      reportNoEffect(location, 'routes do not use this Traefik label; see `x-skein-routes`', diagnostics)
   const routers = read(diagnostics)
   const { all, conflicts } = merged(routers)
   const withheld = new Set<string>()
@@ -96,7 +96,7 @@ export function traefikRoutes(
     const keys = [...new Set([...routes, ...covering].map(routeKey))]
     for (const key of keys) withheld.add(key)
     const message = `${restriction.why}, so no route is made${keys.length > 0 ? ` for ${keys.join(', ')}` : ''}; write \`x-skein-routes\``
-    withhold(restriction.location, message, { keys, routes: all }, diagnostics)
+    reportWithheldRoutes(restriction.location, message, { keys, routes: all }, diagnostics)
   }
   const open = all.filter((route) => !withheld.has(routeKey(route)))
   for (const router of routers) warnOfClearText(labels, router, open, diagnostics)
@@ -108,7 +108,7 @@ function counter(): Count {
   return (matches, location) => {
     total += matches
     if (total > matchesMax)
-      throw new OverBudget(
+      throw new OverBudgetError(
         location,
         `the labels combine more than ${matchesMax} hosts, paths and prefixes; write \`x-skein-routes\``,
       )
@@ -130,7 +130,8 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
   const port = portOf(labels, name)
   const blocker =
     matches === undefined ? 'only rules of Host and PathPrefix become routes' : blockerOf(service, labels, name, port)
-  if (rule !== undefined && blocker !== undefined) report(rule.location, `${blocker}; write \`x-skein-routes\``, diagnostics)
+  if (rule !== undefined && blocker !== undefined)
+    reportNoEffect(rule.location, `${blocker}; write \`x-skein-routes\``, diagnostics)
   const routes = (blocker === undefined ? (matches ?? []) : []).map((match): Route => {
     const isAcme = labels.has(`${name}.tls.certresolver`) && /^[^*]*[a-z]$/.test(match.host ?? '')
     // Traefik's `PathPrefix` compares text, so its guard for `/admin` also covers `/administrator`.
@@ -138,7 +139,12 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
     return {
       ...match,
       ...options,
-      ...defined({ guardPrefix, port, h2c: speaksH2c(labels, name) || undefined, tls: isAcme ? ('acme' as const) : undefined }),
+      ...omitUndefined({
+        guardPrefix,
+        port,
+        h2c: speaksH2c(labels, name) || undefined,
+        tls: isAcme ? ('acme' as const) : undefined,
+      }),
     }
   })
   const stripped = withPrefixesStripped(middlewares, routes, count)
@@ -163,18 +169,22 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
     priority,
     guard:
       uses && hasGuard
-        ? { location: uses.location, options: defined({ allow, rateLimit, basicAuth, forwardAuth }), matches: matches ?? [] }
+        ? {
+            location: uses.location,
+            options: omitUndefined({ allow, rateLimit, basicAuth, forwardAuth }),
+            matches: matches ?? [],
+          }
         : undefined,
   }
 }
 
 /** The label by which the router asks for TLS. */
-function tlsOf(labels: Labels, router: string): Label | undefined {
+function tlsOf(labels: TraefikLabels, router: string): TraefikLabel | undefined {
   const tls = labels.get(`${router}.tls`)
   return (isOff(tls) ? undefined : tls) ?? labels.get(`${router}.tls.certresolver`)
 }
 
-function redirectOf(labels: Labels, router: string, middlewares: readonly Middleware[]): Place | undefined {
+function redirectOf(labels: TraefikLabels, router: string, middlewares: readonly Middleware[]): Place | undefined {
   const uses = labels.get(`${router}.middlewares`)
   const redirects = middlewares.some((each) => each.labels.has('redirectscheme.scheme'))
   const isSecure = itemsOf(labels.get(`${router}.entrypoints`)).some((name) => secureEntryPoint.test(name))
@@ -201,7 +211,7 @@ function withRedirectsRestricted(routers: readonly Router[]): readonly Router[] 
 }
 
 function privacyOf(
-  labels: Labels,
+  labels: TraefikLabels,
   router: string,
   matches: readonly Route[],
   redirect: Place | undefined,
@@ -225,7 +235,7 @@ function privacyOf(
 }
 
 /** A service from Traefik's files is unknown. Only if all routers name it must it be the labelled container. */
-function leadsElsewhere(labels: Labels, { value }: Label): boolean {
+function leadsElsewhere(labels: TraefikLabels, { value }: TraefikLabel): boolean {
   if (!value.endsWith('@file')) return value === 'noop@internal'
   const routers = [...labels.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? [])
   return routers.some((router) => labels.get(`${router}.service`)?.value !== value)
@@ -242,7 +252,7 @@ function merged(routers: readonly Router[]): { readonly all: readonly Route[]; r
   const conflicts: Router[] = []
   for (const router of routers)
     for (const route of router.routes) {
-      const both = combined(byKey.get(routeKey(route)) ?? {}, route)
+      const both = mergeRouteOptions(byKey.get(routeKey(route)) ?? {}, route)
       if (both !== undefined) byKey.set(routeKey(route), both)
       else if (router.guard !== undefined) {
         const why = 'another router applies different access rules to the same requests'
@@ -298,7 +308,12 @@ function plainPath(path: string): string {
 }
 
 /** Traefik has certificates in its own files, which the labels do not name. */
-function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonly Route[], diagnostics: Diagnostics): void {
+function warnOfClearText(
+  labels: TraefikLabels,
+  { name, routes }: Router,
+  open: readonly Route[],
+  diagnostics: Diagnostics,
+): void {
   const entryPoints = labels.get(`${name}.entrypoints`)
   const isSecureOnly = entryPoints !== undefined && itemsOf(entryPoints).every((each) => secureEntryPoint.test(each))
   const tlsLabel = tlsOf(labels, name) ?? (isSecureOnly ? entryPoints : undefined)
@@ -306,21 +321,21 @@ function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonl
   const clear = routes.find((route) => open.some((each) => routeKey(each) === routeKey(route)) && !hasCertificate(route))
   if (tlsLabel === undefined || clear === undefined) return
   const message = `${routeKey(clear)} is served over plain HTTP unless its host has a certificate; give \`tls\` in \`x-skein-routes\``
-  warn(tlsLabel.location, message, diagnostics)
+  warnAt(tlsLabel.location, message, diagnostics)
 }
 
-function wantedService(labels: Labels, router: string): string | undefined {
+function wantedService(labels: TraefikLabels, router: string): string | undefined {
   return labels.get(`${router}.service`)?.value.toLowerCase().replace(/@.*/, '') ?? router.split('.').at(-1)
 }
 
-function speaksH2c(labels: Labels, router: string): boolean {
+function speaksH2c(labels: TraefikLabels, router: string): boolean {
   const services = [...labels.keys()].flatMap((name) => /^traefik\.http\.services\.([^.]+)\./.exec(name)?.[1] ?? [])
   const service = services.find((name) => name === wantedService(labels, router)) ?? services[0]
   return labels.get(`traefik.http.services.${service}.loadbalancer.server.scheme`)?.value === 'h2c'
 }
 
 /** The port of the Traefik service that the router names, else of its namesake, else the first. */
-function portOf(labels: Labels, router: string): number | undefined {
+function portOf(labels: TraefikLabels, router: string): number | undefined {
   const wanted = wantedService(labels, router)
   const ports = [...labels].filter(([name]) => portLabel.test(name))
   const [, label] = ports.find(([name]) => portLabel.exec(name)?.[1] === wanted) ?? ports[0] ?? []
@@ -329,7 +344,7 @@ function portOf(labels: Labels, router: string): number | undefined {
 
 function blockerOf(
   { driver, declared }: FileService,
-  labels: Labels,
+  labels: TraefikLabels,
   router: string,
   port: number | undefined,
 ): string | undefined {
@@ -347,13 +362,13 @@ function blockerOf(
 function optionsOf({ labels, used, diagnostics }: Reading, router: string): RouteOptions | undefined {
   const wanted = wantedService(labels, router)
   const names = [...labels.keys()].flatMap((name) => serviceLabel.exec(name)?.[1] ?? [])
-  const settings = new Settings(
+  const settings = new TraefikSettings(
     labels,
     `traefik.http.services.${names.find((name) => name === wanted) ?? names[0]}.loadbalancer.sticky.`,
   )
   const [first] = settings.unread.values()
-  const own = defined({ sticky: stickyOf(settings) })
+  const own = omitUndefined({ sticky: stickyOf(settings) })
   const fault = faultOf(own)
   if (first !== undefined && fault !== undefined) recordError(first.location, fault, diagnostics)
-  return used(router).reduce<RouteOptions | undefined>((all, { options }) => all && combined(all, options), own)
+  return used(router).reduce<RouteOptions | undefined>((all, { options }) => all && mergeRouteOptions(all, options), own)
 }

@@ -8,7 +8,7 @@ import { parseMemoryBytes } from './memory.js'
 export const propagations = ['private', 'rprivate', 'shared', 'rshared', 'slave', 'rslave'] as const
 
 /** The directories that `.` and `~` stand for. */
-export interface Bases {
+export interface BaseDirs {
   readonly dir: string | undefined
   readonly home: string | undefined
 }
@@ -29,7 +29,7 @@ const windowsSourceForm = /^((?:[a-z]:[\\/]|\\\\)[^:]*):(\/.*)$/is
  * Parses `[SOURCE:]TARGET[:OPTIONS]`, or returns undefined. A source is a path if it begins with `/`, `.` or `~`, or on Windows
  * with a drive or a server.
  */
-export function parseVolume(text: string, bases: Bases): ParsedMount<Mount> | undefined {
+export function parseVolume(text: string, bases: BaseDirs): ParsedMount<Mount> | undefined {
   const [, windowsSource, rest = text] = (isWindowsPath(bases.dir ?? '') && windowsSourceForm.exec(text)) || []
   const parts = [windowsSource ?? [], rest.split(':')].flat()
   const isAnonymous = parts.length === 1 || (parts.length === 2 && volumeOptions.includes(parts[1] as string))
@@ -68,13 +68,13 @@ export function parseTmpfs(text: string): ParsedMount<TmpfsMount> {
 }
 
 /** The source of a bind mount, as the nodes name it. */
-export function hostPath(path: string, bases: Bases): string {
+export function hostPath(path: string, bases: BaseDirs): string {
   const absolute = clientPath(path, bases)
   return isWindowsPath(bases.dir ?? '') ? nodePath(absolute) : absolute
 }
 
 /** Makes a path absolute. Without the directory that it starts at, the path stays as it is, and validation refuses it. */
-export function clientPath(path: string, { dir, home = '~' }: Bases): string {
+export function clientPath(path: string, { dir, home = '~' }: BaseDirs): string {
   if (path === '~' || path.startsWith('~/') || (isWindowsPath(home) && path.startsWith('~\\'))) return `${home}${path.slice(1)}`
   return path.startsWith('/') || dir === undefined ? path : resolve(dir, path)
 }

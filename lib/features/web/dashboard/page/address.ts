@@ -1,10 +1,10 @@
 /** The addresses of the pages, such as `#/services/shop/web`. They hold names, so they outlast a service that is created again. */
 import { useEffect, useState } from 'preact/hooks'
 
-export type Kind = 'services' | 'stacks' | 'nodes' | 'queues' | 'terminal' | 'logs' | 'stack-logs'
+export type PageKind = 'services' | 'stacks' | 'nodes' | 'queues' | 'terminal' | 'logs' | 'stack-logs'
 type Query = Readonly<Record<string, string | number | undefined>>
 
-export function hrefOf(kind: Kind, name: string, query: Query = {}): string {
+export function hrefOf(kind: PageKind, name: string, query: Query = {}): string {
   return `#/${kind}/${name.split('/').map(encodeURIComponent).join('/')}${queryOf(query)}`
 }
 

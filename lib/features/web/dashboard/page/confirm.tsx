@@ -1,8 +1,8 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { Action, Line, ServiceActionName, ServiceRow } from '../protocol.js'
-import { send } from './connection.js'
+import type { DashboardAction, PlanLine, ServiceActionName, ServiceRow } from '../protocol.js'
+import { sendAction } from './connection.js'
+import { type PendingAction, useDashboard } from './dashboard-state.js'
 import { Changes, useFirst } from './parts.js'
-import { type Proposal, useSite } from './site.js'
 import { useRead } from './use-cluster.js'
 
 const labels = {
@@ -29,8 +29,8 @@ const labels = {
   cancelJob: ['Cancel job', 'The job never runs again. If it is running, its handler is aborted.'],
 } as const
 
-export function ActionButton(proposal: Proposal) {
-  const { propose, isOld } = useSite()
+export function ActionButton(proposal: PendingAction) {
+  const { propose, isOld } = useDashboard()
   const [label] = labels[proposal.action.verb]
   return (
     <button
@@ -47,7 +47,7 @@ export function ActionButton(proposal: Proposal) {
 
 export function ServiceButtons({ service, verbs }: { service: ServiceRow; verbs: readonly ServiceActionName[] }) {
   const { id: target, name, desired: replicas } = service
-  if (!useSite().identity.mayOperate) return null
+  if (!useDashboard().identity.mayOperate) return null
   return (
     <>
       {verbs.map((verb) => (
@@ -58,7 +58,7 @@ export function ServiceButtons({ service, verbs }: { service: ServiceRow; verbs:
 }
 
 /** The path of the plan that must be shown before the action. */
-function planPathOf(action: Action): string | undefined {
+function planPathOf(action: DashboardAction): string | undefined {
   if (action.verb === 'rollbackStack') return `${encodeURIComponent(action.target)}?to=${action.to}`
   return action.verb === 'drain' ? action.target : undefined
 }
@@ -67,8 +67,8 @@ type AwaitOutcome = (title: string, sent: Promise<void>) => void
 
 /** Notices for the changes whose dialogs were closed before the response came. */
 export function useOutcomes() {
-  const [outcomes, setOutcomes] = useState<readonly (Line & { readonly sent: Promise<void> })[]>([])
-  const show = (sent: Promise<void>, line?: Line): void =>
+  const [outcomes, setOutcomes] = useState<readonly (PlanLine & { readonly sent: Promise<void> })[]>([])
+  const show = (sent: Promise<void>, line?: PlanLine): void =>
     setOutcomes((all) => [...all.filter((each) => each.sent !== sent), ...(line ? [{ ...line, sent }] : [])])
   const awaitOutcome: AwaitOutcome = (title, sent) => {
     show(sent, { tone: 'warn', text: `${title}: already sent, and may still take effect.` })
@@ -90,7 +90,13 @@ export function useOutcomes() {
   return [notices, awaitOutcome] as const
 }
 
-export function Confirm({ action, name, changes, onClose, onLeave }: Proposal & { onClose: () => void; onLeave: AwaitOutcome }) {
+export function Confirm({
+  action,
+  name,
+  changes,
+  onClose,
+  onLeave,
+}: PendingAction & { onClose: () => void; onLeave: AwaitOutcome }) {
   const unanswered = useRef<Promise<void> | undefined>(undefined)
   const dialog = useRef<HTMLDialogElement>(null)
   const count = useRef<HTMLInputElement>(null)
@@ -110,11 +116,11 @@ export function Confirm({ action, name, changes, onClose, onLeave }: Proposal & 
     if (unanswered.current) return
     setSending(true)
     setRefusal('')
-    unanswered.current = send(action.verb === 'scale' ? { ...action, replicas: Number(count.current?.value) } : action).finally(
-      () => {
-        unanswered.current = undefined
-      },
-    )
+    unanswered.current = sendAction(
+      action.verb === 'scale' ? { ...action, replicas: Number(count.current?.value) } : action,
+    ).finally(() => {
+      unanswered.current = undefined
+    })
     unanswered.current.then(
       () => dialog.current?.close(),
       (error: Error) => {

@@ -1,7 +1,7 @@
 /** The page's requests. The session's token lives in the browser's storage, which no other origin can read. */
-import { type Action, type Greeting, heartbeatMs, type Reads } from '../protocol.js'
+import { type DashboardAction, heartbeatMs, type ReadResponses, type SessionResponse } from '../protocol.js'
 
-export class NotAdmitted extends Error {}
+export class UnauthorizedError extends Error {}
 
 interface Reader<T> {
   opened?(): void
@@ -19,11 +19,11 @@ const batchMs = 50
 class RejectedError extends Error {}
 
 /** A tab keeps its own session. A new tab, opened at the address of a service, continues the latest. */
-export function token(): string {
+export function sessionToken(): string {
   return sessionStorage.getItem('token') ?? localStorage.getItem('token') ?? ''
 }
 
-export async function greet(): Promise<Greeting> {
+export async function fetchSession(): Promise<SessionResponse> {
   return await (await request('session', {})).json()
 }
 
@@ -39,14 +39,18 @@ export async function signOut(): Promise<void> {
   })
 }
 
-export async function send(action: Action): Promise<void> {
+export async function sendAction(action: DashboardAction): Promise<void> {
   await request('action', { method: 'POST', body: JSON.stringify(action) }).catch((error: unknown) => {
     // `fetch` rejects with a TypeError, whether or not the request has arrived.
     throw error instanceof TypeError ? new Error('The server did not respond. The change may still have taken effect.') : error
   })
 }
 
-export async function fetchApi<Name extends keyof Reads>(name: Name, path: string, signal: AbortSignal): Promise<Reads[Name]> {
+export async function fetchApi<Name extends keyof ReadResponses>(
+  name: Name,
+  path: string,
+  signal: AbortSignal,
+): Promise<ReadResponses[Name]> {
   return await (await request(`${name}/${path}`, { signal })).json()
 }
 
@@ -54,7 +58,7 @@ export async function fetchApi<Name extends keyof Reads>(name: Name, path: strin
  * Reads a stream, and reconnects until the returned function is called. A hidden tab holds no stream, because a browser opens
  * only six connections to a server.
  */
-export function follow<T>(path: string, reader: Reader<T>): () => void {
+export function subscribe<T>(path: string, reader: Reader<T>): () => void {
   let stop = new AbortController()
   const connect = async (signal: AbortSignal): Promise<void> => {
     try {
@@ -63,7 +67,7 @@ export function follow<T>(path: string, reader: Reader<T>): () => void {
     } catch (error) {
       if (signal.aborted) return
       reader.lost(error as Error)
-      if (!(error instanceof NotAdmitted))
+      if (!(error instanceof UnauthorizedError))
         setTimeout(() => void connect(signal), error instanceof RejectedError ? rejectedMs : reconnectMs)
     }
   }
@@ -108,10 +112,10 @@ export async function readStream<T>(
   }
 }
 
-async function request(path: string, init: RequestInit, secret = token()): Promise<Response> {
+async function request(path: string, init: RequestInit, secret = sessionToken()): Promise<Response> {
   const response = await fetch(`api/${path}`, { ...init, headers: { authorization: `Bearer ${secret}` } })
   if (response.ok) return response
   // A proxy in front of the server responds with a page of its own.
   const { error } = await response.json().catch(() => ({ error: `the server responded with status ${response.status}` }))
-  throw response.status === 401 ? new NotAdmitted(error) : new Error(error)
+  throw response.status === 401 ? new UnauthorizedError(error) : new Error(error)
 }

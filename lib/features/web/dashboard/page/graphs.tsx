@@ -1,6 +1,6 @@
 /** The last hour. The library that draws it is loaded with the first graph. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { DashboardMetrics, Point, Throughput } from '../protocol.js'
+import type { DashboardMetrics, Throughput, UsageDataPoint } from '../protocol.js'
 import { timeOfDay } from './format.js'
 import type { Graph as Drawn } from './lazy/graphs.js'
 import { Fault, figureColumns, Panel } from './parts.js'
@@ -17,7 +17,7 @@ type Series = keyof DashboardMetrics | keyof Throughput
 interface GraphProps {
   readonly column: { readonly name: Series; readonly label: string; readonly text: (value: number) => string }
   readonly names: readonly Series[]
-  readonly points: readonly (Point & Partial<Throughput>)[]
+  readonly points: readonly (UsageDataPoint & Partial<Throughput>)[]
   /** The time that the points cover, for screen readers. */
   readonly period: string
 }

@@ -5,11 +5,12 @@ import './logs/logs.css'
 import './queues/queues.css'
 import { render } from 'preact'
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
-import type { Identity } from '../protocol.js'
+import type { SessionIdentity } from '../protocol.js'
 import { sortedNodes, sortedServices } from '../summary.js'
 import { useAddress } from './address.js'
 import { Confirm, useOutcomes } from './confirm.js'
-import { greet, NotAdmitted, signIn, signOut } from './connection.js'
+import { fetchSession, signIn, signOut, UnauthorizedError } from './connection.js'
+import { DashboardContext, type DashboardState, type PendingAction, useDashboard } from './dashboard-state.js'
 import { LogPage } from './logs/logs.js'
 import { NodePage } from './node-page.js'
 import { Overview } from './overview.js'
@@ -19,15 +20,14 @@ import { QueuePage } from './queues/queue-page.js'
 import { Queues } from './queues/queues.js'
 import { ServicePage } from './service-page.js'
 import { SignIn } from './sign-in.js'
-import { type Proposal, type Site, SiteContext, useSite } from './site.js'
 import { StackPage } from './stack-page.js'
 import { TerminalPage } from './terminal-page.js'
 import { type ClusterState, useCluster } from './use-cluster.js'
 
-function Dashboard({ identity }: { identity: Identity }) {
+function Dashboard({ identity }: { identity: SessionIdentity }) {
   const cluster = useCluster()
   const address = useAddress()
-  const [proposal, propose] = useState<Proposal | undefined>(undefined)
+  const [proposal, propose] = useState<PendingAction | undefined>(undefined)
   const [actions, setActions] = useState(0)
   const closeDialog = (): void => {
     propose(undefined)
@@ -36,10 +36,10 @@ function Dashboard({ identity }: { identity: Identity }) {
   const [outcomes, awaitOutcome] = useOutcomes()
   const { lost, problems, tasks = [], events = [], status: [status] = [] } = cluster
   useLayoutEffect(() => {
-    if (lost instanceof NotAdmitted) void start(lost.message)
+    if (lost instanceof UnauthorizedError) void start(lost.message)
   }, [lost])
   const stale = whyStale(cluster)
-  const site: Site = {
+  const site: DashboardState = {
     identity,
     isOld: stale !== undefined || cluster.isPaused === true,
     leader: status?.leader,
@@ -52,7 +52,7 @@ function Dashboard({ identity }: { identity: Identity }) {
   }
   const count = problems?.filter(({ tone }) => tone !== 'off').length ?? 0
   return (
-    <SiteContext.Provider value={site}>
+    <DashboardContext.Provider value={site}>
       <header class="row">
         <h1>
           <a href="#/">skein</a>
@@ -86,12 +86,12 @@ function Dashboard({ identity }: { identity: Identity }) {
         </>
       )}
       {proposal && <Confirm {...proposal} onLeave={awaitOutcome} onClose={closeDialog} />}
-    </SiteContext.Provider>
+    </DashboardContext.Provider>
   )
 }
 
 function Page({ kind, name, query }: ReturnType<typeof useAddress>) {
-  const { services, nodes, queues } = useSite()
+  const { services, nodes, queues } = useDashboard()
   if (kind === 'queues' || kind === '') {
     if (queues === undefined) return <p class="muted">Loading the queues…</p>
     if (name === '') return <Queues queues={queues} />
@@ -149,7 +149,7 @@ async function start(ended?: string): Promise<void> {
   } catch (error) {
     rejection = (error as Error).message
   }
-  const { identity, acceptsKeys } = await greet().catch((error: Error) => {
+  const { identity, acceptsKeys } = await fetchSession().catch((error: Error) => {
     rejection = `The dashboard’s server is not responding: ${error.message}`
     return { identity: undefined, acceptsKeys: false }
   })

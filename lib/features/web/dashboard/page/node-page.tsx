@@ -1,21 +1,21 @@
 import type { NodeRow } from '../protocol.js'
-import { amount, bytes } from './format.js'
+import { useDashboard } from './dashboard-state.js'
+import { formatAmount, formatByteCount } from './format.js'
 import { Graphs } from './graphs.js'
 import { Meters, NodeBadges, NodeButton } from './nodes.js'
 import { Badge, DetailList, labelsOf, Title } from './parts.js'
 import { Problems } from './problems.js'
-import { useSite } from './site.js'
 import { Tasks } from './tasks.js'
 import { Timeline } from './timeline.js'
 import { Volumes } from './volumes.js'
 
 export function NodePage({ node }: { node: NodeRow }) {
-  const { tasks, events, problems, isOld } = useSite()
+  const { tasks, events, problems, isOld } = useDashboard()
   const { id, name, state, why, address, labels, reserved } = node
   const isExplained = problems?.some(({ subject }) => subject === id)
   const reservations = [
-    reserved.cpus > 0 && `${amount(reserved.cpus)} cores`,
-    reserved.memoryBytes > 0 && bytes(reserved.memoryBytes),
+    reserved.cpus > 0 && `${formatAmount(reserved.cpus)} cores`,
+    reserved.memoryBytes > 0 && formatByteCount(reserved.memoryBytes),
   ]
   const details = {
     Why: !isExplained && why !== state && why,

@@ -1,13 +1,13 @@
 /** The nodes, as cards with their usage and a tile for each task. */
-import type { NodeRow, TaskRow } from '../protocol.js'
+import type { DashboardTaskRow, NodeRow } from '../protocol.js'
 import { groupBy, nodeTone, tilesOf } from '../summary.js'
 import { hrefOf } from './address.js'
 import { ActionButton } from './confirm.js'
-import { bytes } from './format.js'
+import { useDashboard } from './dashboard-state.js'
+import { formatByteCount } from './format.js'
 import { Badge, Bar, colourOf, Panel, useFirst } from './parts.js'
-import { useSite } from './site.js'
 
-export function Nodes({ nodes, tasks }: { nodes: readonly NodeRow[]; tasks: readonly TaskRow[] }) {
+export function Nodes({ nodes, tasks }: { nodes: readonly NodeRow[]; tasks: readonly DashboardTaskRow[] }) {
   const [displayed, more] = useFirst(nodes, 12)
   const byNode = groupBy(tasks, ({ node }) => node)
   return (
@@ -22,7 +22,7 @@ export function Nodes({ nodes, tasks }: { nodes: readonly NodeRow[]; tasks: read
   )
 }
 
-function Card({ node, tasks }: { node: NodeRow; tasks: readonly TaskRow[] }) {
+function Card({ node, tasks }: { node: NodeRow; tasks: readonly DashboardTaskRow[] }) {
   const [tiles, more] = useFirst(tilesOf(tasks), 24)
   return (
     <article class={`node ${node.state === 'ready' ? '' : 'silent'}`} aria-label={node.name}>
@@ -58,7 +58,7 @@ function Card({ node, tasks }: { node: NodeRow; tasks: readonly TaskRow[] }) {
 }
 
 export function NodeBadges({ node }: { node: NodeRow }) {
-  const { leader, isOld } = useSite()
+  const { leader, isOld } = useDashboard()
   const { name, role, state, availability, hasDriverTrouble } = node
   return (
     <>
@@ -72,7 +72,7 @@ export function NodeBadges({ node }: { node: NodeRow }) {
 }
 
 export function NodeButton({ node: { id, name, availability } }: { node: NodeRow }) {
-  const { mayDrain } = useSite().identity
+  const { mayDrain } = useDashboard().identity
   return mayDrain ? (
     <ActionButton name={name} action={{ verb: availability === 'active' ? 'drain' : 'activate', target: id }} />
   ) : null
@@ -80,7 +80,7 @@ export function NodeButton({ node: { id, name, availability } }: { node: NodeRow
 
 /** The use of the whole host, or of the session's own tasks if it may see no more. What is not measured has no meter. */
 export function Meters({ node: { id, capacity, state } }: { node: NodeRow }) {
-  const { cpus, memoryBytes, hostCpus = cpus, hostMemoryBytes = memoryBytes } = useSite().usage.get(id) ?? {}
+  const { cpus, memoryBytes, hostCpus = cpus, hostMemoryBytes = memoryBytes } = useDashboard().usage.get(id) ?? {}
   const meter = (label: string, used: number | undefined, total: number, text: (used: number) => string) =>
     used !== undefined &&
     total > 0 && (
@@ -94,7 +94,12 @@ export function Meters({ node: { id, capacity, state } }: { node: NodeRow }) {
   return (
     <small class="meters">
       {meter('CPU', hostCpus, capacity.cpus, (used) => `${used.toFixed(1)} of ${capacity.cpus} cores`)}
-      {meter('Memory', hostMemoryBytes, capacity.memoryBytes, (used) => `${bytes(used)} of ${bytes(capacity.memoryBytes)}`)}
+      {meter(
+        'Memory',
+        hostMemoryBytes,
+        capacity.memoryBytes,
+        (used) => `${formatByteCount(used)} of ${formatByteCount(capacity.memoryBytes)}`,
+      )}
     </small>
   )
 }

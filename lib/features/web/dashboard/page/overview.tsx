@@ -2,19 +2,19 @@
 
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import type { StatusRow, Tone } from '../protocol.js'
+import type { StatusRow, StatusTone } from '../protocol.js'
+import { useDashboard } from './dashboard-state.js'
 import { Nodes } from './nodes.js'
 import { Age } from './parts.js'
 import { Problems } from './problems.js'
 import { Queues } from './queues/queues.js'
 import { Services } from './services.js'
-import { useSite } from './site.js'
 import { Timeline } from './timeline.js'
 import { useRead } from './use-cluster.js'
 import { Volumes } from './volumes.js'
 
 export function Overview({ status }: { status: StatusRow | undefined }) {
-  const { nodes, services, tasks, events, queues = [] } = useSite()
+  const { nodes, services, tasks, events, queues = [] } = useDashboard()
   const [search, setSearch] = useState('')
 
   // A matching node brings its services along, and a matching service its nodes.
@@ -47,7 +47,7 @@ export function Overview({ status }: { status: StatusRow | undefined }) {
 }
 
 function StatCards({ leader, term, reachable, voters, mayLose, why, unknown }: StatusRow) {
-  const { nodes, tasks, isOld } = useSite()
+  const { nodes, tasks, isOld } = useDashboard()
   const wanted = tasks.filter(({ tone }) => tone !== 'off')
   const healthy = wanted.filter(({ tone, state }) => tone === 'ok' || state === 'canary').length
   const failing = wanted.filter(({ tone, state }) => tone === 'bad' || state === 'restarting').length
@@ -94,7 +94,7 @@ function Backup({ isOld }: { isOld: boolean }) {
   )
 }
 
-function share(good: number, all: number): { tone: Tone; value: string } {
+function share(good: number, all: number): { tone: StatusTone; value: string } {
   return { tone: good === all ? 'ok' : 'warn', value: `${good} / ${all}` }
 }
 
@@ -106,7 +106,7 @@ function StatCard({
   isOld,
 }: {
   name: string
-  tone: Tone
+  tone: StatusTone
   value: ComponentChildren
   note: string
   isOld: boolean

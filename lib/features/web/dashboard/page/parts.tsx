@@ -1,9 +1,18 @@
 /** Small pieces that several panels use. */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { DashboardMetrics, Tone } from '../protocol.js'
+import type { DashboardMetrics, StatusTone } from '../protocol.js'
 import { hueOf } from '../summary.js'
-import { bytes, cores, day, duration, latency, percent, rate, timeOfDay } from './format.js'
+import {
+  formatByteCount,
+  formatCpu,
+  formatDay,
+  formatLatency,
+  formatPercent,
+  formatRate,
+  formatTimeSpan,
+  timeOfDay,
+} from './format.js'
 
 export function Panel(props: { title: string; tools?: ComponentChildren; children: ComponentChildren }) {
   return (
@@ -38,7 +47,7 @@ export function Title({ kind, name, children }: { kind: string; name: string; ch
   )
 }
 
-export function Badge({ tone, children }: { tone: Tone; children: ComponentChildren }) {
+export function Badge({ tone, children }: { tone: StatusTone; children: ComponentChildren }) {
   return <span class={`badge ${tone}`}>{children}</span>
 }
 
@@ -95,22 +104,22 @@ export function Changes({ changes }: { changes: readonly string[] }) {
 }
 
 /** A bar of coloured parts. The same numbers always stand beside it as text. */
-export function Bar({ total, parts }: { total: number; parts: Partial<Record<Tone, number>> }) {
+export function Bar({ total, parts }: { total: number; parts: Partial<Record<StatusTone, number>> }) {
   return (
     <span class="bar" aria-hidden="true">
       {Object.entries(parts).map(([tone, amount]) => (
-        <i key={tone} class={tone} style={{ width: percent(amount, total) }} />
+        <i key={tone} class={tone} style={{ width: formatPercent(amount, total) }} />
       ))}
     </span>
   )
 }
 
 export const figureColumns = [
-  { name: 'requestsPerSecond', label: 'Requests', text: rate },
-  { name: 'errorsPerSecond', label: 'Errors', text: rate },
-  { name: 'latencyMs', label: 'Latency', text: latency },
-  { name: 'cpus', label: 'CPU', text: cores },
-  { name: 'memoryBytes', label: 'Memory', text: bytes },
+  { name: 'requestsPerSecond', label: 'Requests', text: formatRate },
+  { name: 'errorsPerSecond', label: 'Errors', text: formatRate },
+  { name: 'latencyMs', label: 'Latency', text: formatLatency },
+  { name: 'cpus', label: 'CPU', text: formatCpu },
+  { name: 'memoryBytes', label: 'Memory', text: formatByteCount },
 ] as const
 
 /** The heads and the cells of a table's metrics. A column in which nothing is measured, or only zeros, is left out. */
@@ -147,7 +156,7 @@ export function useFirst<T>(items: readonly T[], count: number): [readonly T[], 
 export function Time({ atMs }: { atMs: number }) {
   return (
     <time>
-      {day(atMs) !== day() && `${day(atMs)} `}
+      {formatDay(atMs) !== formatDay() && `${formatDay(atMs)} `}
       {timeOfDay(atMs)}
     </time>
   )
@@ -160,7 +169,7 @@ export function Age({ sinceMs }: { sinceMs: number }) {
     const timer = setTimeout(() => setNowMs(Date.now()), ageMs < 100_000 ? 1_000 : 30_000)
     return () => clearTimeout(timer)
   })
-  return <span title={`since ${day(sinceMs)} ${timeOfDay(sinceMs)}`}>{duration(ageMs)}</span>
+  return <span title={`since ${formatDay(sinceMs)} ${timeOfDay(sinceMs)}`}>{formatTimeSpan(ageMs)}</span>
 }
 
 export function colourOf(name: string): Record<string, string> {

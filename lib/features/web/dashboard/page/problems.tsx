@@ -1,8 +1,8 @@
 import { splitAdvice } from '../advice.js'
 import { hrefOf } from './address.js'
+import { useDashboard } from './dashboard-state.js'
 import { LastLines } from './logs/logs.js'
 import { Age, Panel, useFirst } from './parts.js'
-import { useSite } from './site.js'
 
 /**
  * The list of `cluster.problems()`.
@@ -10,7 +10,7 @@ import { useSite } from './site.js'
  * @param here The id of the page's own service or node, to which no link leads.
  */
 export function Problems({ about, here }: { about?: readonly string[]; here?: string }) {
-  const { problems, services, nodes, queues, isOld } = useSite()
+  const { problems, services, nodes, queues, isOld } = useDashboard()
   const chosen = (problems ?? []).filter((problem) => about === undefined || problem.about.some((id) => about.includes(id)))
   const [displayed, more] = useFirst(
     chosen.sort((a, b) => a.rank - b.rank),
@@ -70,7 +70,7 @@ function LogLinks({
   crash: string | undefined
   sinceMs: number | undefined
 }) {
-  const { services } = useSite()
+  const { services } = useDashboard()
   const [crashed, slot, attempt] = crash?.split('.') ?? []
   const [displayed, more] = useFirst(
     services.filter(({ id }) => id === crashed || about.includes(id)),

@@ -1,20 +1,20 @@
 import type { RunRow, ServiceRow, VersionRow } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { ActionButton, ServiceButtons } from './confirm.js'
-import { duration } from './format.js'
+import { useDashboard } from './dashboard-state.js'
+import { formatTimeSpan } from './format.js'
 import { Graphs } from './graphs.js'
 import { LogPanel } from './logs/logs.js'
 import { Badge, Changes, DetailList, Fault, labelsOf, linksOf, Panel, Time, Title, useFirst } from './parts.js'
 import { Problems } from './problems.js'
 import { Replicas, ServiceState } from './services.js'
-import { useSite } from './site.js'
 import { Tasks } from './tasks.js'
 import { Timeline } from './timeline.js'
 import { useRead } from './use-cluster.js'
 import { Volumes } from './volumes.js'
 
 export function ServicePage({ service }: { service: ServiceRow }) {
-  const { tasks, events, problems, isOld, identity } = useSite()
+  const { tasks, events, problems, isOld, identity } = useDashboard()
   const { id, name, stack, mode, policy, targets, rollout, runs, why, labels } = service
   const { answer, fault } = useRead('service', id, { revision: `${service.revision} ${isOld}` })
   const [spec, moreOfSpec] = useFirst(answer?.spec ?? [], 300)
@@ -77,7 +77,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
 }
 
 function Versions({ service: { id, name }, versions }: { service: ServiceRow; versions: readonly VersionRow[] }) {
-  const { mayOperate } = useSite().identity
+  const { mayOperate } = useDashboard().identity
   return (
     <Panel title="Versions">
       <ul>
@@ -117,7 +117,7 @@ function Runs({ runs }: { runs: readonly RunRow[] }) {
           <li key={atMs} class="row">
             <Time atMs={atMs} />
             <Badge tone={tone}>{state}</Badge>
-            <small>{[endedAtMs && `took ${duration(endedAtMs - atMs)}`, why].filter(Boolean).join(' · ')}</small>
+            <small>{[endedAtMs && `took ${formatTimeSpan(endedAtMs - atMs)}`, why].filter(Boolean).join(' · ')}</small>
           </li>
         ))}
       </ul>

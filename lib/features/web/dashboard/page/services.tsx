@@ -3,11 +3,11 @@ import type { ComponentChildren } from 'preact'
 import type { ServiceRow } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { ServiceButtons } from './confirm.js'
+import { useDashboard } from './dashboard-state.js'
 import { Badge, Bar, colourOf, metricCells, Panel, useFirst } from './parts.js'
-import { useSite } from './site.js'
 
 export function Services(props: { services: readonly ServiceRow[]; tools?: ComponentChildren; isOfOneStack?: boolean }) {
-  const { usage, identity } = useSite()
+  const { usage, identity } = useDashboard()
   const [displayed, more] = useFirst(props.services, 20)
   const { heads, cellsOf } = metricCells(displayed.map(({ id }) => usage.get(id)))
   return (
@@ -87,7 +87,7 @@ function noteOf({ mode, policy, rollout, state }: ServiceRow): string {
 
 /** A service whose tasks all run may still fail its clients, and must not look healthy then. */
 export function ServiceState({ service: { id, tone, state } }: { service: ServiceRow }) {
-  const problem = useSite().problems?.find(({ about }) => about.includes(id))
+  const problem = useDashboard().problems?.find(({ about }) => about.includes(id))
   return problem && tone === 'ok' ? (
     <Badge tone={problem.tone}>{state}, needs attention</Badge>
   ) : (

@@ -1,11 +1,11 @@
 import type { ServiceActionName, ServiceRow } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { ActionButton } from './confirm.js'
+import { useDashboard } from './dashboard-state.js'
 import { Graphs } from './graphs.js'
 import { Badge, Changes, DetailList, Fault, linksOf, Panel, Time, Title } from './parts.js'
 import { Problems } from './problems.js'
 import { Services } from './services.js'
-import { useSite } from './site.js'
 import { Tasks } from './tasks.js'
 import { Timeline } from './timeline.js'
 import { useRead } from './use-cluster.js'
@@ -15,7 +15,7 @@ import { Volumes } from './volumes.js'
 const releasesEveryMs = 10_000
 
 export function StackPage({ name, services }: { name: string; services: readonly ServiceRow[] }) {
-  const { tasks, events, identity } = useSite()
+  const { tasks, events, identity } = useDashboard()
   const path = encodeURIComponent(name)
   const revision = services
     .map((service) => service.revision)

@@ -1,16 +1,16 @@
-import type { TaskRow } from '../protocol.js'
+import type { DashboardTaskRow } from '../protocol.js'
 import { compareNames, compareTones } from '../summary.js'
 import { hrefOf } from './address.js'
+import { useDashboard } from './dashboard-state.js'
 import { Age, Badge, metricCells, Panel, useFirst } from './parts.js'
-import { useSite } from './site.js'
 import { useRead } from './use-cluster.js'
 
 /** Each reading asks the nodes. */
 const usageEveryMs = 5_000
 
 /** @param of The service or node that has all of the tasks. Its page also shows their usage. */
-export function Tasks({ tasks, of }: { tasks: readonly TaskRow[]; of?: { kind: 'service' | 'node'; id: string } }) {
-  const { nodes, services, identity, isOld } = useSite()
+export function Tasks({ tasks, of }: { tasks: readonly DashboardTaskRow[]; of?: { kind: 'service' | 'node'; id: string } }) {
+  const { nodes, services, identity, isOld } = useDashboard()
   const [displayed, more] = useFirst(
     [...tasks].sort((a, b) => compareTones(a.tone, b.tone) || compareNames(a.serviceName, b.serviceName) || a.slot - b.slot),
     10,
@@ -21,7 +21,7 @@ export function Tasks({ tasks, of }: { tasks: readonly TaskRow[]; of?: { kind: '
   const names = new Map(nodes.map(({ id, name }) => [id, name]))
   const withShell = new Set(services.filter(({ shell }) => shell && identity.mayOpenTerminal).map(({ id }) => id))
   const hasShells = displayed.some(({ service }) => withShell.has(service))
-  const row = (task: TaskRow) => {
+  const row = (task: DashboardTaskRow) => {
     const { id, service, serviceName, slot, tone, state, version, why, restarts } = task
     const [name, node] = [`${serviceName}.${slot}`, names.get(task.node ?? '')]
     return (

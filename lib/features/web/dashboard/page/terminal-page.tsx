@@ -2,12 +2,12 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { TerminalEnd } from '../protocol.js'
 import { hrefOf } from './address.js'
-import { token } from './connection.js'
+import { sessionToken } from './connection.js'
+import { useDashboard } from './dashboard-state.js'
 import { Title } from './parts.js'
-import { useSite } from './site.js'
 
 export function TerminalPage({ id }: { id: string }) {
-  const { tasks, services, identity } = useSite()
+  const { tasks, services, identity } = useDashboard()
   // The output stays on the screen when the task ends.
   const [task] = useState(() => tasks.find((each) => each.id === id))
   const [shell] = useState(() => services.find((each) => each.id === task?.service)?.shell)
@@ -40,7 +40,7 @@ function Screen({ task, hasTerminal }: { task: string; hasTerminal: boolean }) {
     setEnd(undefined)
     const opening = import('./lazy/terminal.js').then(
       ({ openTerminal }) =>
-        box.current && openTerminal(box.current, { task, command, hasTerminal, token: token(), onEnd: setEnd }),
+        box.current && openTerminal(box.current, { task, command, hasTerminal, token: sessionToken(), onEnd: setEnd }),
       () => void setEnd({ why: 'the terminal could not be loaded; reload the page' }),
     )
     return () => void opening.then((close) => close?.())

@@ -1,9 +1,9 @@
 import { useEffect, useState } from 'preact/hooks'
-import type { Patch, Reads, Rows } from '../protocol.js'
-import { fetchApi, follow } from './connection.js'
+import type { DashboardRows, ReadResponses, TablePatch } from '../protocol.js'
+import { fetchApi, subscribe } from './connection.js'
 
 /** A table is absent until its first rows arrive. `lost` is set while the server is out of reach. */
-export type ClusterState = { readonly [Name in keyof Rows]?: readonly Rows[Name][] } & {
+export type ClusterState = { readonly [Name in keyof DashboardRows]?: readonly DashboardRows[Name][] } & {
   readonly lost?: Error | undefined
   /** The tab was hidden, and has not caught up yet. */
   readonly isPaused?: boolean
@@ -13,7 +13,7 @@ export function useCluster(): ClusterState {
   const [state, setState] = useState<ClusterState>({})
   useEffect(() => {
     const tables = new Map<string, Map<string, object>>()
-    return follow<Patch>('state', {
+    return subscribe<TablePatch>('state', {
       opened: () => tables.clear(),
       lost: (lost) => setState((was) => ({ ...was, lost })),
       paused: () => setState((was) => ({ ...was, isPaused: true })),
@@ -36,12 +36,12 @@ export function useCluster(): ClusterState {
  * Asks now, whenever `revision` changes, and every `everyMs` while the tab is visible. A failure keeps the last response.
  * Without a path, nothing is asked.
  */
-export function useRead<Name extends keyof Reads>(
+export function useRead<Name extends keyof ReadResponses>(
   name: Name,
   path: string | undefined,
   { revision = '', everyMs }: { readonly revision?: string; readonly everyMs?: number } = {},
-): { readonly answer?: Reads[Name]; readonly fault?: string } {
-  const [state, setState] = useState<{ answer?: Reads[Name]; fault?: string }>({})
+): { readonly answer?: ReadResponses[Name]; readonly fault?: string } {
+  const [state, setState] = useState<{ answer?: ReadResponses[Name]; fault?: string }>({})
   useEffect(() => {
     if (path === undefined) return undefined
     const stop = new AbortController()

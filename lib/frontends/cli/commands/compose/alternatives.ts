@@ -4,7 +4,7 @@ const gracePeriod = 'set `stop_grace_period` in the file'
 const deadline = 'use `--timeout 60s`'
 
 /** Each key lists flags or subcommands, after their subcommand if they have one. */
-export const alternatives: Readonly<Record<string, string>> = {
+export const composeAlternatives: Readonly<Record<string, string>> = {
   kill: 'use `skein compose stop`',
   'pause, unpause': 'use `skein compose stop` and `skein compose start`',
   attach: 'use `skein compose logs -f` or `skein compose exec SERVICE sh`',
@@ -49,7 +49,7 @@ export const alternatives: Readonly<Record<string, string>> = {
 }
 
 const byCommand = new Map(
-  Object.entries(alternatives).flatMap(([keys, advice]) => keys.split(', ').map((key) => [key, advice] as const)),
+  Object.entries(composeAlternatives).flatMap(([keys, advice]) => keys.split(', ').map((key) => [key, advice] as const)),
 )
 
 /** @param subcommand The subcommand that has been read, if any. @param word The unknown subcommand or flag. */

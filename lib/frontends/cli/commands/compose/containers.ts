@@ -5,11 +5,11 @@ import { membersNamed } from '../../../../model/stacks/members.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import type { ExitCode } from '../../exit-codes.js'
-import { count, gathered, pairOf } from '../../flags.js'
-import type { Session } from '../../session.js'
+import { collectValues, count, pairOf } from '../../flags.js'
+import type { CliSession } from '../../session.js'
 import { withStreams } from '../services/command-streams.js'
 import { copyRequestOf } from '../services/copy-rules.js'
-import { addCopyOptions, type CopyFlags, copy, onlyOf, runningTasksOf } from '../services/task-copy.js'
+import { addCopyOptions, type CopyFlags, copyTaskFiles, onlyOf, runningTasksOf } from '../services/task-copy.js'
 import { servicesOf } from '../stacks/stack-services.js'
 import { projectName } from './project.js'
 
@@ -45,7 +45,11 @@ export function addCommandOptions(command: Command, ttyHelp: string): Command {
     .option('-T, --no-tty', 'do not allocate a TTY (default: allocate one if stdin and stdout are terminals)')
     .addOption(new Option('--no-TTY').implies({ tty: false }).hideHelp())
     .option('-u, --user <user>', 'run as this user or UID, optionally with :GROUP')
-    .option('-e, --env <KEY[=VALUE]>', "set an environment variable, by default to this shell's value; may be repeated", gathered)
+    .option(
+      '-e, --env <KEY[=VALUE]>',
+      "set an environment variable, by default to this shell's value; may be repeated",
+      collectValues,
+    )
     .option('-w, --workdir <dir>', 'working directory of the command')
 }
 
@@ -53,7 +57,7 @@ export function commandIn(args: readonly string[]): readonly string[] {
   return args[0] === '--' ? args.slice(1) : args
 }
 
-export function settingsOf({ deps }: Session, { env, user, workdir }: CommandFlags) {
+export function settingsOf({ deps }: CliSession, { env, user, workdir }: CommandFlags) {
   const pairs = env?.flatMap((text) => {
     if (text.indexOf('=') > 0) return [pairOf(text)]
     const value = Object.hasOwn(deps.env, text) ? deps.env[text] : undefined
@@ -63,7 +67,7 @@ export function settingsOf({ deps }: Session, { env, user, workdir }: CommandFla
 }
 
 async function exec(
-  session: Session,
+  session: CliSession,
   ref: string,
   command: readonly string[],
   flags: CommandFlags & IndexFlag,
@@ -80,7 +84,7 @@ async function exec(
 }
 
 async function copyOfService(
-  session: Session,
+  session: CliSession,
   source: string,
   destination: string,
   flags: CopyFlags & IndexFlag,
@@ -90,10 +94,10 @@ async function copyOfService(
   const running = await runningIn(session, ref)
   const { id } =
     flags.index === undefined ? onlyOf(ref, running, 'choose one with --index') : replicaOf(ref, running, flags.index)
-  return await copy(session, { ...request, ref: id }, flags)
+  return await copyTaskFiles(session, { ...request, ref: id }, flags)
 }
 
-async function runningIn(session: Session, ref: string): Promise<readonly [Task, ...Task[]]> {
+async function runningIn(session: CliSession, ref: string): Promise<readonly [Task, ...Task[]]> {
   const stack = await projectName(session)
   const known = (await servicesOf(session, await session.cluster(), stack)).items.map(({ name }) => name)
   const [name = ref] = membersNamed(stack, [ref], known)

@@ -4,11 +4,11 @@ import { isOneOff } from '../../../../model/spec/one-off.js'
 import { membersNamed } from '../../../../model/stacks/members.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import type { Service } from '../../../../protocol/contract/service-state.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { outlineProject } from './project.js'
 
 /** @param refs The services on the command line. @throws {SkeinError} ERR_SKEIN_NOT_FOUND if neither has one of them */
-export async function readDeployed(session: Session, refs: readonly string[]) {
+export async function readDeployed(session: CliSession, refs: readonly string[]) {
   const { stack, files } = await outlineProject(session, refs)
   const list = await (await session.cluster()).services.list({ labels: { [stackLabel]: stack } }, session.call)
   const services = list.items.filter(({ spec }) => !isOneOff(spec))

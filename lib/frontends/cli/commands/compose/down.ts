@@ -5,7 +5,7 @@ import { declaredVolumesOf } from '../../../../model/stacks/members.js'
 import type { RemoveStackOptions } from '../../../../protocol/contract/stacks.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { removeStacks } from '../stacks/stack-remove.js'
 import { hasEnded, readDeployed } from './deployed.js'
 import { confirmRemote, isConfirmed, unnamedContext, yesOption } from './remote.js'
@@ -38,7 +38,7 @@ export function addRemovalCommands(compose: Command, withSession: WithSession): 
     .action(withSession(rm))
 }
 
-async function down(session: Session, refs: readonly string[], flags: DownFlags): Promise<ExitCode> {
+async function down(session: CliSession, refs: readonly string[], flags: DownFlags): Promise<ExitCode> {
   const { stack, files, services, named, orphans } = await readDeployed(session, refs)
   const leaving = [...named, ...(flags.removeOrphans ? orphans : [])]
   if (!flags.removeOrphans && orphans.length > 0)
@@ -59,7 +59,7 @@ async function down(session: Session, refs: readonly string[], flags: DownFlags)
   })
 }
 
-async function rm(session: Session, refs: readonly string[], flags: RmFlags): Promise<ExitCode> {
+async function rm(session: CliSession, refs: readonly string[], flags: RmFlags): Promise<ExitCode> {
   const { stack, services, named } = await readDeployed(session, refs)
   const leaving = services
     .filter((service) => named.includes(service.name) && (flags.stop || hasEnded(service)))
@@ -73,14 +73,14 @@ async function rm(session: Session, refs: readonly string[], flags: RmFlags): Pr
 }
 
 /** As in Compose, a project that does not exist is removed already. */
-async function remove(session: Session, stack: string, o: RemoveStackOptions): Promise<ExitCode> {
+async function remove(session: CliSession, stack: string, o: RemoveStackOptions): Promise<ExitCode> {
   return await removeStacks(session, [stack], o).catch((error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') || error.detail.kind !== 'stack') throw error
     return nothing(session, `the cluster has no stack ${stack}, so nothing was removed`)
   })
 }
 
-function nothing({ output }: Session, reason: string): ExitCode {
+function nothing({ output }: CliSession, reason: string): ExitCode {
   output.print(reason)
   if (output.options.format !== 'table') output.value({ removed: [], configsRemoved: [], networksRemoved: [] }, [], [])
   return exitCodes.done

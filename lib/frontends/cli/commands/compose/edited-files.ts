@@ -7,13 +7,13 @@ import { isOneOff } from '../../../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import type { StackConfig } from '../../../../model/stacks/loaded-stack.js'
 import type { Service } from '../../../../protocol/contract/service-state.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { loadQuietly } from './project.js'
 
 const kinds = ['secret', 'config'] as const
 
 /** Never rejects, because files that cannot be read must not prevent a restart. */
-export async function warnOfEdits(session: Session, stack: string, services: readonly Service[]): Promise<void> {
+export async function warnOfEdits(session: CliSession, stack: string, services: readonly Service[]): Promise<void> {
   const specs = services.flatMap(({ spec }) =>
     !isOneOff(spec) && kinds.some((kind) => namesUsed(spec, kind).length > 0) ? spec : [],
   )
@@ -28,7 +28,7 @@ export async function warnOfEdits(session: Session, stack: string, services: rea
   }
 }
 
-async function compare(session: Session, kind: PayloadKind, input: readonly StackConfig[], specs: readonly ServiceSpec[]) {
+async function compare(session: CliSession, kind: PayloadKind, input: readonly StackConfig[], specs: readonly ServiceSpec[]) {
   if (input.length === 0) return
   const [cluster, { call, output }] = [await session.cluster(), session]
   const holds = async (id: string, data: Uint8Array): Promise<boolean> =>

@@ -4,7 +4,7 @@ import { retryClassOf } from '../../../../base/retry.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import type { Service } from '../../../../protocol/contract/service-state.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import { Session } from '../../session.js'
+import { CliSession } from '../../session.js'
 import { followStackLogs } from '../stacks/stack-logs.js'
 import { changeServices } from '../stacks/stack-stop.js'
 import { hasEnded } from './deployed.js'
@@ -14,7 +14,7 @@ const pollMs = 1_000
 
 /** @param selected As in Compose, the named services without their dependencies. */
 export async function inForeground(
-  session: Session,
+  session: CliSession,
   stack: string,
   selected: readonly string[],
   deploy: () => Promise<ExitCode>,
@@ -42,7 +42,7 @@ export async function inForeground(
   }
 }
 
-async function untilEnded(session: Session, stack: string, names: readonly string[]): Promise<ExitCode> {
+async function untilEnded(session: CliSession, stack: string, names: readonly string[]): Promise<ExitCode> {
   const wait = () => pause(session.deps.clock, pollMs, session.signal).then(() => session.signal.throwIfAborted())
   const isOver = () =>
     present(session, stack, names).then(
@@ -54,14 +54,14 @@ async function untilEnded(session: Session, stack: string, names: readonly strin
   return exitCodes.done
 }
 
-async function stop({ deps, options }: Session, stack: string, names: readonly string[]): Promise<void> {
-  await using session = new Session(deps, options)
+async function stop({ deps, options }: CliSession, stack: string, names: readonly string[]): Promise<void> {
+  await using session = new CliSession(deps, options)
   session.output.print('stopping the services; press Ctrl-C again to stop waiting')
   const deployed = (await present(session, stack, names)).map(({ name }) => name)
   if (deployed.length > 0) await changeServices(session, 'stop', stack, deployed)
 }
 
-async function present(session: Session, stack: string, names: readonly string[]): Promise<readonly Service[]> {
+async function present(session: CliSession, stack: string, names: readonly string[]): Promise<readonly Service[]> {
   const { items } = await (await session.cluster()).services.list({ labels: { [stackLabel]: stack } }, session.call)
   return items.filter(({ name }) => names.includes(name))
 }

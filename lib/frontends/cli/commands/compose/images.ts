@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { PreparedImage } from '../../../../protocol/contract/stacks.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { stackProgressOptions } from '../stacks/stack-progress.js'
 import { readProject } from './project.js'
 
@@ -19,14 +19,14 @@ export function addImageCommands(compose: Command, withSession: WithSession): vo
     .action(withSession(build))
 }
 
-async function pull(session: Session, named: readonly string[]): Promise<ExitCode> {
+async function pull(session: CliSession, named: readonly string[]): Promise<ExitCode> {
   const loaded = await readProject(session, named)
   const { stacks } = await session.cluster()
   return print(session, await stacks.pull({ loaded }, callFor(session, named)))
 }
 
 async function build(
-  session: Session,
+  session: CliSession,
   named: readonly string[],
   flags: { readonly pull?: boolean; readonly cache: boolean },
 ): Promise<ExitCode> {
@@ -35,11 +35,11 @@ async function build(
   return print(session, await stacks.build({ loaded }, { ...callFor(session, named), pull: flags.pull, noCache: !flags.cache }))
 }
 
-function callFor(session: Session, named: readonly string[]) {
+function callFor(session: CliSession, named: readonly string[]) {
   return { ...stackProgressOptions(session), services: named.length > 0 ? named : undefined }
 }
 
-function print({ output }: Session, items: readonly PreparedImage[]): ExitCode {
+function print({ output }: CliSession, items: readonly PreparedImage[]): ExitCode {
   const lines = items.map(({ service, image, isNew }) =>
     isNew ? `+ ${service}: ${image}` : `= ${service} has this image already`,
   )

@@ -4,12 +4,12 @@ import { isIPv6 } from 'node:net'
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { pause } from '../../../../base/pause.js'
-import { memory } from '../../../../base/text/size-text.js'
+import { formatMemory } from '../../../../base/text/size-text.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { count } from '../../flags.js'
 import type { Column } from '../../print/print.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { isMeasurable, printStats } from '../services/task-access.js'
 import { readDeployed } from './deployed.js'
 
@@ -38,7 +38,7 @@ export function addInspectCommands(compose: Command, withSession: WithSession): 
 }
 
 export async function printContainerIds(
-  session: Session,
+  session: CliSession,
   refs: readonly string[],
   { all }: { readonly all?: boolean },
 ): Promise<ExitCode> {
@@ -47,14 +47,14 @@ export async function printContainerIds(
   return exitCodes.done
 }
 
-async function readContainers(session: Session, refs: readonly string[]) {
+async function readContainers(session: CliSession, refs: readonly string[]) {
   const { selected, version, stale } = await readDeployed(session, refs)
   const { tasks } = await session.cluster()
   const lists = await Promise.all(selected.map(({ id }) => tasks.containers(id, session.call)))
   return { selected, list: { items: lists.flatMap(({ items }) => items), version, stale } }
 }
 
-async function port(session: Session, ref: string, target: number, { index, protocol }: PortFlags): Promise<ExitCode> {
+async function port(session: CliSession, ref: string, target: number, { index, protocol }: PortFlags): Promise<ExitCode> {
   const { selected, list } = await readContainers(session, [ref])
   const container = list.items.find(({ slot, isRunning }) => isRunning && slot === (index ?? slot))
   if (container === undefined) {
@@ -78,7 +78,7 @@ async function port(session: Session, ref: string, target: number, { index, prot
   return exitCodes.done
 }
 
-async function images(session: Session, refs: readonly string[]): Promise<ExitCode> {
+async function images(session: CliSession, refs: readonly string[]): Promise<ExitCode> {
   const { output } = session
   const { list } = await readContainers(session, refs)
   const rows = list.items.map(({ name, image, imageId, imageBytes }) => {
@@ -98,13 +98,13 @@ async function images(session: Session, refs: readonly string[]): Promise<ExitCo
     { head: 'REPOSITORY', text: ({ repository }) => repository },
     { head: 'TAG', text: ({ tag }) => tag },
     { head: 'IMAGE ID', text: ({ id }) => id.slice(0, 12) },
-    { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
+    { head: 'SIZE', text: ({ sizeBytes }) => formatMemory(sizeBytes) },
   ]
   output.list({ ...list, items }, columns, ({ id }) => id)
   return exitCodes.done
 }
 
-async function stats(session: Session, refs: readonly string[], { stream }: { readonly stream: boolean }): Promise<ExitCode> {
+async function stats(session: CliSession, refs: readonly string[], { stream }: { readonly stream: boolean }): Promise<ExitCode> {
   const { selected } = await readDeployed(session, refs)
   const { tasks } = await session.cluster()
   for (;;) {

@@ -8,7 +8,7 @@ import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { inSlotOrder, taskColumns } from '../services/task.js'
 import { listStacks } from '../stacks/stack.js'
 import { readDeployed } from './deployed.js'
@@ -29,7 +29,7 @@ export function addListCommands(compose: Command, withSession: WithSession): voi
 }
 
 async function ps(
-  session: Session,
+  session: CliSession,
   refs: readonly string[],
   flags: { readonly all?: boolean; readonly services?: boolean },
 ): Promise<ExitCode> {
@@ -70,7 +70,7 @@ function portsOf({ ports = [] }: Service): readonly string[] {
   )
 }
 
-async function version({ output, deps }: Session, { short }: { readonly short?: boolean }): Promise<ExitCode> {
+async function version({ output, deps }: CliSession, { short }: { readonly short?: boolean }): Promise<ExitCode> {
   output.value({ version: deps.version }, short ? deps.version : `skein compose version ${deps.version}`, deps.version)
   return exitCodes.done
 }

@@ -4,8 +4,8 @@ import { isSkeinError } from '../../../../base/errors.js'
 import type { Stack, StackOutline } from '../../../../model/stacks/loaded-stack.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import { gathered } from '../../flags.js'
-import type { Session } from '../../session.js'
+import { collectValues } from '../../flags.js'
+import type { CliSession } from '../../session.js'
 import {
   clusterSupply,
   dialectOptionsOf,
@@ -14,7 +14,7 @@ import {
   outlineFiles,
   readingOption,
   readStackFiles,
-  supplyOf,
+  stackInputsOfFlags,
 } from '../stacks/stack-files.js'
 
 /** Compose's flags before the subcommand. */
@@ -25,10 +25,10 @@ interface ProjectFlags extends Pick<FileFlags, 'profile' | 'envFile' | 'projectD
 
 export function addProjectOptions(compose: Command): Command {
   return compose
-    .option('-f, --file <file>', 'Compose file, - for stdin; may be repeated (env COMPOSE_FILE)', gathered)
+    .option('-f, --file <file>', 'Compose file, - for stdin; may be repeated (env COMPOSE_FILE)', collectValues)
     .option('-p, --project-name <name>', 'name of the stack (env COMPOSE_PROJECT_NAME)')
-    .option('--profile <name>', 'enable a profile; may be repeated (env COMPOSE_PROFILES)', gathered)
-    .option('--env-file <file>', 'file of variables to use instead of .env; may be repeated', gathered)
+    .option('--profile <name>', 'enable a profile; may be repeated (env COMPOSE_PROFILES)', collectValues)
+    .option('--env-file <file>', 'file of variables to use instead of .env; may be repeated', collectValues)
     .option('--project-directory <dir>', 'directory for relative paths and .env (default: that of the first file)')
     .addOption(readingOption())
 }
@@ -42,24 +42,24 @@ export function addConfigCommand(compose: Command, withSession: WithSession): vo
 }
 
 /** Reads the project's files and prints their notes. @param named Services whose profiles are enabled. */
-export async function readProject(session: Session, named: readonly string[] = []): Promise<Stack> {
+export async function readProject(session: CliSession, named: readonly string[] = []): Promise<Stack> {
   return await readStackFiles(session, (session.options as ProjectFlags).projectName, fileFlagsOf(session), named)
 }
 
 /** Like `readProject`, but prints nothing. */
-export async function loadQuietly(session: Session, enable: readonly string[]): Promise<Stack> {
+export async function loadQuietly(session: CliSession, enable: readonly string[]): Promise<Stack> {
   const { loadProject } = await import('../../../../features/stacks/compose/load-project.js')
   const flags = fileFlagsOf(session)
-  const supply = supplyOf(session, (session.options as ProjectFlags).projectName, flags)
+  const supply = stackInputsOfFlags(session, (session.options as ProjectFlags).projectName, flags)
   return await loadProject({ ...supply, ...clusterSupply(session), enable }, dialectOptionsOf(flags), findDeployed(session))
 }
 
 /** The name of the project's stack. With `-p` or COMPOSE_PROJECT_NAME, it needs no files. */
-export async function projectName(session: Session): Promise<string> {
-  const { Project } = await import('../../../../features/stacks/compose/project.js')
+export async function projectName(session: CliSession): Promise<string> {
+  const { ComposeProject } = await import('../../../../features/stacks/compose/project.js')
   const flags = fileFlagsOf(session)
-  const supply = supplyOf(session, (session.options as ProjectFlags).projectName, flags)
-  return await new Project(supply, 'services').name(dialectOptionsOf(flags), findDeployed(session))
+  const supply = stackInputsOfFlags(session, (session.options as ProjectFlags).projectName, flags)
+  return await new ComposeProject(supply, 'services').name(dialectOptionsOf(flags), findDeployed(session))
 }
 
 /**
@@ -67,14 +67,17 @@ export async function projectName(session: Session): Promise<string> {
  * files, and COMPOSE_PROJECT_NAME needs none.
  */
 export async function outlineProject(
-  session: Session,
+  session: CliSession,
   named: readonly string[],
 ): Promise<{ readonly stack: string; readonly files?: StackOutline }> {
-  const { Project } = await import('../../../../features/stacks/compose/project.js')
+  const { ComposeProject } = await import('../../../../features/stacks/compose/project.js')
   const { projectName: name, file } = session.options as ProjectFlags
   if (name !== undefined && file === undefined) return { stack: await projectName(session) }
   const flags = fileFlagsOf(session)
-  const project = new Project({ ...supplyOf(session, name, flags), ...clusterSupply(session), enable: named }, 'services')
+  const project = new ComposeProject(
+    { ...stackInputsOfFlags(session, name, flags), ...clusterSupply(session), enable: named },
+    'services',
+  )
   try {
     const { outline } = await project.choose(dialectOptionsOf(flags), findDeployed(session))
     return { stack: outline.name, files: outline }
@@ -85,7 +88,7 @@ export async function outlineProject(
 }
 
 /** `skein compose config`. Contacts no cluster. With `--quiet` it only validates. */
-export async function printProject(session: Session): Promise<ExitCode> {
+export async function printProject(session: CliSession): Promise<ExitCode> {
   const { activeServices, projectText, projectValue } = await import('../../../../features/stacks/compose/print-project.js')
   const { output } = session
   const {
@@ -103,7 +106,7 @@ export async function printProject(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-function fileFlagsOf(session: Session): FileFlags {
+function fileFlagsOf(session: CliSession): FileFlags {
   const { file, profile, envFile, projectDirectory, reading } = session.options as ProjectFlags
   return { composeFile: file, profile, envFile, projectDirectory, reading, isCompose: true }
 }

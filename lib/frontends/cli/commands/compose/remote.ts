@@ -2,14 +2,14 @@
 import { Option } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { chosenContext } from '../../contexts.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 
 export function yesOption(): Option {
   return new Option('-y, --yes', 'do not prompt before changing the cluster of the current context')
 }
 
 /** The context in use, unless the command line names it. */
-export function unnamedContext({ deps, options }: Session): string | undefined {
+export function unnamedContext({ deps, options }: CliSession): string | undefined {
   return options.context === undefined ? chosenContext(deps, options)?.name : undefined
 }
 
@@ -18,7 +18,7 @@ export function unnamedContext({ deps, options }: Session): string | undefined {
  * @param action Such as "stop shop".
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION without a terminal or a yes
  */
-export async function confirmRemote(session: Session, action: string, { yes }: { readonly yes?: boolean }): Promise<void> {
+export async function confirmRemote(session: CliSession, action: string, { yes }: { readonly yes?: boolean }): Promise<void> {
   const { deps, output } = session
   const context = unnamedContext(session)
   if (context === undefined) return
@@ -28,7 +28,7 @@ export async function confirmRemote(session: Session, action: string, { yes }: {
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${reason}; nothing was changed`, { option: 'yes' })
 }
 
-export async function isConfirmed({ deps }: Session, question: string): Promise<boolean> {
+export async function isConfirmed({ deps }: CliSession, question: string): Promise<boolean> {
   deps.stderr.write(`${question} [y/N] `)
   return /^y(?:es)?$/i.test(new TextDecoder().decode(await deps.readStdin({ line: true })).trim())
 }

@@ -2,9 +2,9 @@
 import type { Command } from 'commander'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import type { ExitCode } from '../../exit-codes.js'
-import { gathered } from '../../flags.js'
+import { collectValues } from '../../flags.js'
 import { parseCommandLine } from '../../service-spec/setting.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { withStreams } from '../services/command-streams.js'
 import { printRun } from '../services/service-run.js'
 import { stackProgressOptions } from '../stacks/stack-progress.js'
@@ -23,11 +23,11 @@ export function addRunCommand(compose: Command, withSession: WithSession): void 
     .option('--rm', 'has no effect; the container is always removed')
     .option('--no-deps', 'do not start the services that it depends on')
     .option('--entrypoint <command>', "replace the image's entrypoint", (text) => (text === '' ? [] : parseCommandLine(text)))
-    .option('-v, --volume <[source:]target[:ro]>', 'mount a volume or a path; may be repeated', gathered)
+    .option('-v, --volume <[source:]target[:ro]>', 'mount a volume or a path; may be repeated', collectValues)
     .action(withSession(run))
 }
 
-async function run(session: Session, service: string, command: readonly string[], flags: RunFlags): Promise<ExitCode> {
+async function run(session: CliSession, service: string, command: readonly string[], flags: RunFlags): Promise<ExitCode> {
   const { deps } = session
   const loaded = await readProject(session, [service])
   const { stacks } = await session.cluster()

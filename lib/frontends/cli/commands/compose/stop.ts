@@ -5,7 +5,7 @@ import { membersNamed } from '../../../../model/stacks/members.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { changeServices, type StopCommand, stopCommands } from '../stacks/stack-stop.js'
 import { projectName, readProject } from './project.js'
 import { confirmRemote, yesOption } from './remote.js'
@@ -42,7 +42,7 @@ function rejectingGracePeriod(command: Command): Command {
 }
 
 async function change(
-  session: Session,
+  session: CliSession,
   subcommand: StopCommand,
   refs: readonly string[],
   flags: { readonly yes?: boolean } = {},
@@ -67,7 +67,7 @@ async function change(
 }
 
 /** The files are read only for a name that the cluster does not know. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-async function resolved(session: Session, stack: string, refs: readonly string[], deployed: readonly string[]) {
+async function resolved(session: CliSession, stack: string, refs: readonly string[], deployed: readonly string[]) {
   if (refs.every((ref) => deployed.includes(`${stack}_${ref}`) || deployed.includes(ref)))
     return membersNamed(stack, refs, deployed)
   const { services, leftOut } = await readProject(session)
@@ -75,7 +75,7 @@ async function resolved(session: Session, stack: string, refs: readonly string[]
 }
 
 /** As in Compose, only a start fails. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-function nothingDeployed({ output }: Session, subcommand: StopCommand, stack: string, missing: readonly string[]): ExitCode {
+function nothingDeployed({ output }: CliSession, subcommand: StopCommand, stack: string, missing: readonly string[]): ExitCode {
   const summary = `${missing.join(', ') || stack}: not deployed`
   if (subcommand === 'start')
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${summary}; use skein compose up -d`, { kind: 'stack', ref: stack })

@@ -5,7 +5,7 @@ import type { Stack } from '../../../../model/stacks/loaded-stack.js'
 import { membersNamed } from '../../../../model/stacks/members.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import type { ExitCode } from '../../exit-codes.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { showDeploy } from '../stacks/stack-deploy.js'
 import { inForeground } from './foreground.js'
 import { readProject } from './project.js'
@@ -40,7 +40,7 @@ export function addUpCommand(compose: Command, withSession: WithSession): void {
     .action(withSession(up))
 }
 
-async function up(session: Session, named: readonly string[], flags: UpFlags): Promise<ExitCode> {
+async function up(session: CliSession, named: readonly string[], flags: UpFlags): Promise<ExitCode> {
   const loaded = await readProject(session, named)
   await confirmRemote(session, `deploy ${loaded.name}`, flags)
   if (flags.detach || flags.wait) return await deploy(session, loaded, named, flags)
@@ -49,7 +49,7 @@ async function up(session: Session, named: readonly string[], flags: UpFlags): P
   return await inForeground(session, loaded.name, selected, () => deploy(session, loaded, named, flags))
 }
 
-async function deploy(session: Session, loaded: Stack, named: readonly string[], flags: UpFlags): Promise<ExitCode> {
+async function deploy(session: CliSession, loaded: Stack, named: readonly string[], flags: UpFlags): Promise<ExitCode> {
   const { stacks } = await session.cluster()
   return await showDeploy(session, (call) =>
     stacks.deploy(

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { memory } from '../../../../base/text/size-text.js'
+import { formatMemory } from '../../../../base/text/size-text.js'
 import { invalidOption } from '../../../../model/options.js'
 import type { RestoredCluster } from '../../../../peer/offline/restore.js'
 import { addSharedOptions, formatOption, type WithSession } from '../../command.js'
@@ -9,7 +9,7 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { noPassphrase, passphraseOf } from '../../passphrase.js'
 import { rejectTerminal, writeBytes } from '../../print/byte-output.js'
 import { printable } from '../../print/print.js'
-import { dataDir, passphraseIn, type Session } from '../../session.js'
+import { type CliSession, dataDir, passphraseIn } from '../../session.js'
 import { addOffSiteCommands, backUpTo, backupTargetHelp } from './backups.js'
 import { skipJobsFlag } from './rebuild.js'
 
@@ -37,7 +37,7 @@ export function addBackupCommands(program: Command, withSession: WithSession): v
 }
 
 async function backup(
-  session: Session,
+  session: CliSession,
   input: string | undefined,
   { images, to, ...flags }: { readonly images?: true; readonly to?: string; readonly pin?: true },
 ): Promise<ExitCode> {
@@ -55,13 +55,13 @@ async function backup(
   const file = resolve(session.deps.cwd, input)
   const { writeBackup } = await import('../../../../features/backup/backup-file.js')
   const sizeBytes = await writeBackup(file, pieces)
-  const message = `✔ ${file}: ${memory(sizeBytes)}. Store the passphrase separately: you cannot restore the backup without it`
+  const message = `✔ ${file}: ${formatMemory(sizeBytes)}. Store the passphrase separately: you cannot restore the backup without it`
   session.output.value({ file, sizeBytes }, message, file)
   return exitCodes.done
 }
 
 async function restore(
-  session: Session,
+  session: CliSession,
   input: string,
   flags: { readonly name?: string; readonly skipCompletedJobs?: true },
 ): Promise<ExitCode> {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { memory } from '../../../../base/text/size-text.js'
+import { formatMemory } from '../../../../base/text/size-text.js'
 import { s3From, scheduleDefaults } from '../../../../model/data/off-site.js'
 import { pauseText } from '../../../../model/data/restore-point.js'
 import { ageText } from '../../../../model/data/transfer.js'
@@ -13,7 +13,7 @@ import { count } from '../../flags.js'
 import { passphraseOf } from '../../passphrase.js'
 import { backupLines } from '../../print/backup-lines.js'
 import { age, type Column } from '../../print/print.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 
 interface ScheduleFlags {
   readonly cron?: string
@@ -60,7 +60,7 @@ export function addOffSiteCommands(program: Command, withSession: WithSession): 
     .action(withSession(verify))
 }
 
-export async function backUpTo(session: Session, url: string, flags: { readonly pin?: true }): Promise<ExitCode> {
+export async function backUpTo(session: CliSession, url: string, flags: { readonly pin?: true }): Promise<ExitCode> {
   const { output, signal } = session
   const target = { ...targetAt(session.deps, url), passphrase: await passphraseOf(session) }
   let named: readonly string[] = []
@@ -71,7 +71,7 @@ export async function backUpTo(session: Session, url: string, flags: { readonly 
     onProgress(event) {
       if (event.type === 'saved') {
         const pause = event.pausedMs ? `; its tasks were paused for ${pauseText(event.pausedMs)}` : ''
-        return output.print(`saved ${event.volume ?? "the cluster's state"}: ${memory(event.sizeBytes)}${pause}`)
+        return output.print(`saved ${event.volume ?? "the cluster's state"}: ${formatMemory(event.sizeBytes)}${pause}`)
       }
       named = planLines(event)
       output.print(named)
@@ -94,19 +94,19 @@ function retentionLines({ name, retention }: BackupRun, nowMs: number): readonly
   ]
 }
 
-async function pin(session: Session, name: string): Promise<ExitCode> {
+async function pin(session: CliSession, name: string): Promise<ExitCode> {
   await (await session.cluster()).backups.pin(name, session.call)
   session.output.value({ name, isPinned: true }, `✔ ${name} is pinned: retention never deletes it`, name)
   return exitCodes.done
 }
 
-async function unpin(session: Session, name: string): Promise<ExitCode> {
+async function unpin(session: CliSession, name: string): Promise<ExitCode> {
   await (await session.cluster()).backups.unpin(name, session.call)
   session.output.value({ name, isPinned: false }, `✔ ${name} is unpinned: the next scheduled backup may delete it`, name)
   return exitCodes.done
 }
 
-async function schedule(session: Session, url: string | undefined, flags: ScheduleFlags): Promise<ExitCode> {
+async function schedule(session: CliSession, url: string | undefined, flags: ScheduleFlags): Promise<ExitCode> {
   const { cron, timezone, prune, keepLast: last, keepDaily: daily, keepWeekly: weekly } = flags
   if (url === undefined) {
     if ((cron ?? timezone ?? prune ?? last ?? daily ?? weekly) === undefined) return await show(session)
@@ -128,12 +128,12 @@ async function schedule(session: Session, url: string | undefined, flags: Schedu
   return await show(session)
 }
 
-async function resume(session: Session): Promise<ExitCode> {
+async function resume(session: CliSession): Promise<ExitCode> {
   await (await session.cluster()).backups.resume(session.call)
   return await show(session)
 }
 
-async function show(session: Session): Promise<ExitCode> {
+async function show(session: CliSession): Promise<ExitCode> {
   const { backups } = await session.cluster()
   const status = await backups.status(session.call)
   if (status.stale) session.output.printStale()
@@ -151,13 +151,13 @@ async function show(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function unschedule(session: Session): Promise<ExitCode> {
+async function unschedule(session: CliSession): Promise<ExitCode> {
   await (await session.cluster()).backups.unschedule(session.call)
   session.output.value({ removed: ['schedule'] }, 'removed the backup schedule; existing backups remain on the target', [])
   return exitCodes.done
 }
 
-async function list(session: Session, url: string | undefined): Promise<ExitCode> {
+async function list(session: CliSession, url: string | undefined): Promise<ExitCode> {
   const { listBackups } = await import('../../../../features/backup/stored-runs.js')
   const { output, signal, call } = session
   const nowMs = session.deps.clock.wallMs()
@@ -167,7 +167,7 @@ async function list(session: Session, url: string | undefined): Promise<ExitCode
   const columns: readonly Column<StoredRun>[] = [
     { head: 'RUN', text: ({ name }) => name },
     { head: 'AGE', text: ({ startedAt }) => age(startedAt, nowMs) },
-    { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
+    { head: 'SIZE', text: ({ sizeBytes }) => formatMemory(sizeBytes) },
     {
       head: 'STATE',
       text: ({ state, isPinned }) => (isPinned ? `${state}, pinned` : state),
@@ -178,7 +178,7 @@ async function list(session: Session, url: string | undefined): Promise<ExitCode
   return exitCodes.done
 }
 
-async function verify(session: Session, url: string, flags: { readonly run?: string }): Promise<ExitCode> {
+async function verify(session: CliSession, url: string, flags: { readonly run?: string }): Promise<ExitCode> {
   const { verifyBackup } = await import('../../../../features/backup/stored-runs.js')
   const { output, signal } = session
   const run = await verifyBackup({
@@ -192,12 +192,12 @@ async function verify(session: Session, url: string, flags: { readonly run?: str
   return exitCodes.done
 }
 
-export function targetAt({ env }: Session['deps'], url: string): BackupTarget {
+export function targetAt({ env }: CliSession['deps'], url: string): BackupTarget {
   return { url, s3: s3From(env) }
 }
 
 /** The backup is stored by now, so a failed look-up must not fail the command. */
-async function warnOfContainerFiles(session: Session): Promise<void> {
+async function warnOfContainerFiles(session: CliSession): Promise<void> {
   const { services } = await session.cluster()
   const found = await services.list({ labels: { [modeLabels.mode]: 'compose' } }, session.call).catch(() => undefined)
   if (found?.items.length) session.output.print("a backup omits the containers' files outside volumes and mounted folders")
@@ -225,5 +225,5 @@ function leftOutLine(each: LeftOut): string {
 
 function runText({ name, volumes, projectFiles: { length: paths } = [], sizeBytes }: BackupRun): string {
   const files = paths === 0 ? '' : `, with ${paths} project path${paths === 1 ? '' : 's'}`
-  return `backup ${name}: the state and ${volumes.length} volume${volumes.length === 1 ? '' : 's'}${files}, ${memory(sizeBytes)}`
+  return `backup ${name}: the state and ${volumes.length} volume${volumes.length === 1 ? '' : 's'}${files}, ${formatMemory(sizeBytes)}`
 }

@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
-import { memory } from '../../../../base/text/size-text.js'
+import { formatMemory } from '../../../../base/text/size-text.js'
 import type { StoredImage } from '../../../../protocol/contract/data/stored-images.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { age, type Column } from '../../print/print.js'
 import { transferView } from '../../print/transfer-view.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { removeEach } from '../remove-each.js'
 
 export function addImageCommands(program: Command, withSession: WithSession): void {
@@ -24,7 +24,7 @@ export function addImageCommands(program: Command, withSession: WithSession): vo
 }
 
 async function push(
-  session: Session,
+  session: CliSession,
   name: string,
   flags: { readonly docker?: string; readonly platform?: string },
 ): Promise<ExitCode> {
@@ -36,17 +36,17 @@ async function push(
     ...(socket !== undefined && { socket }),
     ...(flags.platform !== undefined && { platform: flags.platform }),
   })
-  const sizes = `${memory(pushed.sentBytes)} of ${memory(pushed.sizeBytes)} sent`
+  const sizes = `${formatMemory(pushed.sentBytes)} of ${formatMemory(pushed.sizeBytes)} sent`
   session.output.value(pushed, `✔ ${pushed.name} (${shortId(pushed)}): ${sizes}; every node can run it`, pushed.name)
   return exitCodes.done
 }
 
-async function list(session: Session): Promise<ExitCode> {
+async function list(session: CliSession): Promise<ExitCode> {
   const columns: readonly Column<StoredImage>[] = [
     { head: 'NAME', text: ({ name, isEarlier }) => (isEarlier ? `${name} (earlier)` : name) },
     { head: 'ID', text: shortId },
     { head: 'PLATFORM', text: ({ platform }) => platform },
-    { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
+    { head: 'SIZE', text: ({ sizeBytes }) => formatMemory(sizeBytes) },
     { head: 'COPIES', text: ({ copies }) => (copies === 0 ? 'missing' : String(copies)) },
     { head: 'AGE', text: ({ updatedAt }) => age(updatedAt, session.deps.clock.wallMs()) },
     { head: 'SERVICES', text: ({ services }) => services.join(', ') },
@@ -59,7 +59,7 @@ async function list(session: Session): Promise<ExitCode> {
 }
 
 async function remove(
-  session: Session,
+  session: CliSession,
   names: readonly string[],
   { force = false }: { readonly force?: boolean },
 ): Promise<ExitCode> {

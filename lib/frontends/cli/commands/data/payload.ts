@@ -2,17 +2,17 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
-import { readFailureReason } from '../../../../features/stacks/compose/source/contents.js'
+import { readFailureReason } from '../../../../features/stacks/compose/source/referenced-files.js'
 import type { Call } from '../../../../protocol/contract/call.js'
 import type { Cluster } from '../../../../protocol/contract/cluster.js'
 import type { Config, PayloadSpec, Secret } from '../../../../protocol/contract/data/payloads.js'
 import type { Filter, List } from '../../../../protocol/contract/objects.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import { pair } from '../../flags.js'
+import { collectPairs } from '../../flags.js'
 import { type Column, createdColumn, labelsColumn } from '../../print/print.js'
 import { fileReader } from '../../read-file.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { removeEach } from '../remove-each.js'
 
 /** The part of the API that secrets and configs share. */
@@ -65,20 +65,20 @@ function addResourceCommands<Item extends Secret | Config>(
   const add = (usage: string, description: string): Command => addSharedOptions(command.command(usage).description(description))
   // The value is never an argument, because it would appear in the shell history and the process list.
   add('create <name> [file]', `create a ${resource.kind} from a file, or from stdin if the file is - or omitted`)
-    .option('--label <key=value>', `set a label on the ${resource.kind}; may be repeated`, pair)
+    .option('--label <key=value>', `set a label on the ${resource.kind}; may be repeated`, collectPairs)
     .action(
-      withSession((session: Session, name: string, file: string | undefined, options: CreateOptions) =>
+      withSession((session: CliSession, name: string, file: string | undefined, options: CreateOptions) =>
         create(session, resource, { name, file, ...options }),
       ),
     )
   add('ls', resource.listHelp)
     .addOption(allNamespacesOption())
-    .action(withSession((session: Session) => list(session, resource)))
+    .action(withSession((session: CliSession) => list(session, resource)))
   add(`inspect <${resource.kind}>`, resource.inspectHelp).action(
-    withSession((session: Session, ref: string) => inspect(session, resource, ref)),
+    withSession((session: CliSession, ref: string) => inspect(session, resource, ref)),
   )
   add(`rm <${resource.kind}...>`, `remove unused ${resource.kind}s`).action(
-    withSession((session: Session, refs: readonly string[]) => remove(session, resource, refs)),
+    withSession((session: CliSession, refs: readonly string[]) => remove(session, resource, refs)),
   )
 }
 
@@ -87,7 +87,7 @@ interface CreateOptions {
 }
 
 async function create<Item extends Secret | Config>(
-  session: Session,
+  session: CliSession,
   { of, kind }: PayloadResource<Item>,
   { name, file, label }: CreateOptions & { readonly name: string; readonly file: string | undefined },
 ): Promise<ExitCode> {
@@ -101,7 +101,7 @@ async function create<Item extends Secret | Config>(
 /** Bounds the read of an endless device. The limit is well above any payload's, so most size errors give the true size. */
 const readMaxBytes = 16 * 1024 * 1024
 
-async function contentOf(session: Session, file: string): Promise<Uint8Array> {
+async function contentOf(session: CliSession, file: string): Promise<Uint8Array> {
   try {
     return await fileReader(session)(resolve(session.deps.cwd, file), readMaxBytes)
   } catch (error) {
@@ -110,7 +110,10 @@ async function contentOf(session: Session, file: string): Promise<Uint8Array> {
   }
 }
 
-async function list<Item extends Secret | Config>(session: Session, { of, columns }: PayloadResource<Item>): Promise<ExitCode> {
+async function list<Item extends Secret | Config>(
+  session: CliSession,
+  { of, columns }: PayloadResource<Item>,
+): Promise<ExitCode> {
   const payloads = await of(await session.cluster()).list({}, session.call)
   const nowMs = session.deps.clock.wallMs()
   const allColumns: readonly Column<Item>[] = [
@@ -124,12 +127,12 @@ async function list<Item extends Secret | Config>(session: Session, { of, column
   return exitCodes.done
 }
 
-async function inspect<Item>(session: Session, { of }: PayloadResource<Item>, ref: string): Promise<ExitCode> {
+async function inspect<Item>(session: CliSession, { of }: PayloadResource<Item>, ref: string): Promise<ExitCode> {
   session.output.json(await of(await session.cluster()).get(ref, session.call))
   return exitCodes.done
 }
 
-async function remove<Item>(session: Session, { of }: PayloadResource<Item>, refs: readonly string[]): Promise<ExitCode> {
+async function remove<Item>(session: CliSession, { of }: PayloadResource<Item>, refs: readonly string[]): Promise<ExitCode> {
   const payloads = of(await session.cluster())
   return removeEach(session, refs, (ref) => payloads.remove(ref, session.call))
 }

@@ -2,7 +2,7 @@
 
 import { isSkeinError, messageOf } from '../../../../base/errors.js'
 import { pause } from '../../../../base/pause.js'
-import { visible } from '../../../../base/text/visible.js'
+import { escapeControls } from '../../../../base/text/escape-controls.js'
 import { invalidOption } from '../../../../model/options.js'
 import { takeUntil } from '../../../../peer/offline/restore.js'
 import type { RunHead } from '../../../../peer/offline/restore-marker.js'
@@ -10,7 +10,7 @@ import { foundFromRun, isFounded, restoreRun } from '../../../../peer/offline/re
 import type { CliDeps, PeerHandle } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { lineOfStdin } from '../../passphrase.js'
-import { passphraseIn, type Session } from '../../session.js'
+import { type CliSession, passphraseIn } from '../../session.js'
 import { foundedLines, stdinOf } from './backup.js'
 import { cautionOf, type RestoreFlags, rebuildPrinter } from './rebuild.js'
 
@@ -31,7 +31,7 @@ export async function prepareRebuild(
 ): Promise<(peer: PeerHandle, ended: AbortSignal) => Promise<void>> {
   if (join !== undefined)
     throw invalidOption('restore', 'it bootstraps a new cluster, so omit it on a node that joins one', target.url)
-  const print = (line: string): void => deps.stderr.write(`${visible(line)}\n`)
+  const print = (line: string): void => deps.stderr.write(`${escapeControls(line)}\n`)
   // A unit that keeps the flag must start without the passphrase once the data is back.
   let pending: Promise<string> | undefined
   const passphrase = async (): Promise<string> => {
@@ -69,7 +69,7 @@ export async function prepareRebuild(
 }
 
 export async function foundFromStdin(
-  { deps }: Session,
+  { deps }: CliSession,
   location: { readonly dir: string; readonly name: string },
 ): Promise<ExitCode> {
   const input = stdinOf(deps)
@@ -82,6 +82,6 @@ export async function foundFromStdin(
   }
   const founding = { dir: location.dir, name: location.name, url, facts, skipCompletedJobs, key: Buffer.from(key, 'base64') }
   if (await isFounded(location.dir, { url, ...facts, skipCompletedJobs })) return exitCodes.done
-  for (const text of (await foundFromRun(state(), founding)).warnings ?? []) deps.stdout.write(`${visible(text)}\n`)
+  for (const text of (await foundFromRun(state(), founding)).warnings ?? []) deps.stdout.write(`${escapeControls(text)}\n`)
   return exitCodes.done
 }

@@ -12,7 +12,7 @@ import { addSharedOptions, type WithSession } from '../../command.js'
 import type { CliDeps } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { amountText } from '../../print/transfer-progress.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { targetAt } from './backups.js'
 
 export interface RestoreFlags {
@@ -94,7 +94,7 @@ export function addRehearsalCommands(program: Command, withSession: WithSession)
   ).action(withSession(end))
 }
 
-async function start(session: Session, services: readonly string[]): Promise<ExitCode> {
+async function start(session: CliSession, services: readonly string[]): Promise<ExitCode> {
   const { rebuild } = await session.cluster()
   let lastPrinted = ''
   const onWarning = (text: string): void => {
@@ -106,7 +106,7 @@ async function start(session: Session, services: readonly string[]): Promise<Exi
   return exitCodes.done
 }
 
-async function end(session: Session): Promise<ExitCode> {
+async function end(session: CliSession): Promise<ExitCode> {
   await (await session.cluster()).rebuild.endRehearsal(session.call)
   const message = '✔ the test restore is finished; any off-site backup schedule stays paused until `skein backups resume`'
   session.output.value({ isRehearsal: false }, message, [])

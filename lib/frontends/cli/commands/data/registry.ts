@@ -5,7 +5,7 @@ import type { Registry } from '../../../../protocol/contract/data/images.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { age, type Column, printable } from '../../print/print.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 
 export function addRegistryCommands(program: Command, withSession: WithSession): void {
   const registry = program.command('registry').description('manage credentials for private image registries')
@@ -24,7 +24,7 @@ export function addRegistryCommands(program: Command, withSession: WithSession):
 }
 
 async function login(
-  session: Session,
+  session: CliSession,
   registry: string,
   flags: { readonly username: string; readonly password?: string },
 ): Promise<ExitCode> {
@@ -44,20 +44,20 @@ async function login(
 }
 
 /** Rejects a terminal, which would show the password as it is typed. */
-async function passwordOfStdin({ deps }: Session): Promise<string> {
+async function passwordOfStdin({ deps }: CliSession): Promise<string> {
   const password = deps.isTyped ? '' : decodeText(await deps.readStdin()).text.replace(/\r?\n$/, '')
   if (password !== '') return password
   const message = 'password: pipe it in, as in `skein registry login HOST -u NAME --password-stdin < token.txt`'
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'password' })
 }
 
-async function logout(session: Session, registry: string): Promise<ExitCode> {
+async function logout(session: CliSession, registry: string): Promise<ExitCode> {
   await (await session.cluster()).registries.logout(registry, session.call)
   session.output.value({ removed: [registry] }, `the cluster is logged out of ${registry}`, registry)
   return exitCodes.done
 }
 
-async function list(session: Session): Promise<ExitCode> {
+async function list(session: CliSession): Promise<ExitCode> {
   const logins = await (await session.cluster()).registries.list(session.call)
   const columns: readonly Column<Registry>[] = [
     { head: 'REGISTRY', text: ({ registry }) => registry },

@@ -3,13 +3,13 @@
 import { resolve } from 'node:path'
 import { isCalled, isRelative } from '../../../../model/data/volume.js'
 import type { ExitCode } from '../../exit-codes.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 
 /** Wraps a command whose first argument is a volume. A path that leads to no bound directory may still name an uploaded one. */
 export function withVolumeName<Name extends string | undefined, Rest extends unknown[]>(
-  command: (session: Session, name: Name | string, ...rest: Rest) => Promise<ExitCode>,
+  command: (session: CliSession, name: Name | string, ...rest: Rest) => Promise<ExitCode>,
 ) {
-  return async (session: Session, name: Name, ...rest: Rest): Promise<ExitCode> => {
+  return async (session: CliSession, name: Name, ...rest: Rest): Promise<ExitCode> => {
     if (name === undefined || !isRelative(name)) return await command(session, name, ...rest)
     const path = resolve(session.deps.cwd, name)
     const { items } = await (await session.cluster()).volumes.list(session.call)

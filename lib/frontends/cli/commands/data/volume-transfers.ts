@@ -4,7 +4,7 @@ import { open } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { isSkeinError, messageOf } from '../../../../base/errors.js'
-import { memory } from '../../../../base/text/size-text.js'
+import { formatMemory } from '../../../../base/text/size-text.js'
 import { undoHint } from '../../../../model/data/restore.js'
 import { pauseText } from '../../../../model/data/restore-point.js'
 import { ageText } from '../../../../model/data/transfer.js'
@@ -19,7 +19,7 @@ import { passphraseOf } from '../../passphrase.js'
 import { rejectTerminal, writeBytes } from '../../print/byte-output.js'
 import type { Column } from '../../print/print.js'
 import { amountText, TransferProgress } from '../../print/transfer-progress.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { removeEach } from '../remove-each.js'
 import { targetAt } from './backups.js'
 import { withVolumeName } from './volume-name.js'
@@ -116,7 +116,7 @@ interface Flags {
 const doneLabels = { move: 'moved to', return: 'back on', restore: 'restored on', copy: 'snapshot created on' } as const
 
 async function follow(
-  session: Session,
+  session: CliSession,
   { detach }: Flags,
   begin: (volumes: Volumes, o: TransferCall, progress: TransferProgress) => Promise<VolumeTransfer>,
 ) {
@@ -130,7 +130,7 @@ async function follow(
   const transfer = await wait()
   const { id, kind, to, phase, totalBytes } = transfer
   const names = transfer.volumes.join(', ')
-  const done = `✔ ${names}: ${doneLabels[kind]} ${to}${totalBytes > 0 ? `, ${memory(totalBytes)}` : ''}${kind === 'copy' ? `, as ${id}` : ''}`
+  const done = `✔ ${names}: ${doneLabels[kind]} ${to}${totalBytes > 0 ? `, ${formatMemory(totalBytes)}` : ''}${kind === 'copy' ? `, as ${id}` : ''}`
   session.output.value(
     transfer,
     phase === 'done' ? done : `the ${kind === 'copy' ? 'snapshot' : kind} of ${names} to ${to} is ${phase}`,
@@ -158,7 +158,7 @@ async function follow(
   return exitCodes.done
 }
 
-function printRestoreResult({ output }: Session, { leg, reason, undo, untouched }: VolumeTransfer): void {
+function printRestoreResult({ output }: CliSession, { leg, reason, undo, untouched }: VolumeTransfer): void {
   if (reason !== '') output.print(reason)
   if (leg === 'revert')
     output.print('the earlier data will be put back; to abandon that and restore on another node, cancel again')
@@ -166,7 +166,7 @@ function printRestoreResult({ output }: Session, { leg, reason, undo, untouched 
   if (untouched !== undefined) output.print(`not changed: ${untouched.join(', ')}; --all restores every volume in the snapshot`)
 }
 
-function printRetention({ output, deps }: Session, { id, namespace, phase, retention }: VolumeTransfer): void {
+function printRetention({ output, deps }: CliSession, { id, namespace, phase, retention }: VolumeTransfer): void {
   if (retention === undefined) return
   const { keep, expiresAt, displaces } = retention
   const when = expiresAt ? `, in about ${ageText(expiresAt.getTime() - deps.clock.wallMs())}` : ''
@@ -177,7 +177,7 @@ function printRetention({ output, deps }: Session, { id, namespace, phase, reten
 }
 
 /** Names the data copies that stay until an operator deletes them. */
-export function printRetainedCopies({ output }: Session, copies: readonly SpareCopy[]): void {
+export function printRetainedCopies({ output }: CliSession, copies: readonly SpareCopy[]): void {
   for (const { id, namespace, kind, nodeName, volumes } of copies) {
     const what = `${kind === 'copy' ? 'a snapshot' : 'the old data'} of ${volumes.join(', ')}`
     output.print(
@@ -186,30 +186,30 @@ export function printRetainedCopies({ output }: Session, copies: readonly SpareC
   }
 }
 
-function move(session: Session, name: string, flags: Flags): Promise<ExitCode> {
+function move(session: CliSession, name: string, flags: Flags): Promise<ExitCode> {
   const { to = '', cancel, back } = flags
   if (cancel) return follow(session, flags, (volumes) => volumes.cancel(name, session.call))
   if (to === '' && !back) throw invalidOption('to', 'name the node with --to NODE', undefined)
   return follow(session, flags, (volumes, o) => (back ? volumes.moveBack(name, o) : volumes.move(name, to, o)))
 }
 
-function copy(session: Session, name: string, flags: Flags): Promise<ExitCode> {
+function copy(session: CliSession, name: string, flags: Flags): Promise<ExitCode> {
   return follow(session, flags, (volumes, o) => volumes.copy(name, { ...o, ...(flags.to && { to: flags.to }), pin: flags.pin }))
 }
 
-async function pin(session: Session, id: string): Promise<ExitCode> {
+async function pin(session: CliSession, id: string): Promise<ExitCode> {
   await (await session.cluster()).volumes.pin(id, session.call)
   session.output.value({ id, isPinned: true }, `✔ ${id} is pinned: retention never deletes it`, id)
   return exitCodes.done
 }
 
-async function unpin(session: Session, id: string): Promise<ExitCode> {
+async function unpin(session: CliSession, id: string): Promise<ExitCode> {
   await (await session.cluster()).volumes.unpin(id, session.call)
   session.output.value({ id, isPinned: false }, `✔ ${id} is unpinned: the next snapshot may delete it`, id)
   return exitCodes.done
 }
 
-async function restore(session: Session, name: string, flags: Flags): Promise<ExitCode> {
+async function restore(session: CliSession, name: string, flags: Flags): Promise<ExitCode> {
   const { to, copy, all, from: url, run, force = false } = flags
   if (url === undefined && run !== undefined) throw invalidOption('from', 'specify the backup location with --from URL', url)
   if (url !== undefined) {
@@ -231,7 +231,7 @@ async function restore(session: Session, name: string, flags: Flags): Promise<Ex
 }
 
 async function importArchive(
-  session: Session,
+  session: CliSession,
   name: string,
   file: string | undefined,
   { to, force = false, outsideLinks = false, detach }: Flags,
@@ -266,7 +266,7 @@ async function importArchive(
 }
 
 async function exportArchive(
-  session: Session,
+  session: CliSession,
   name: string,
   input: string | undefined,
   { output = input ?? '-', copy, live = false }: Flags,
@@ -283,11 +283,11 @@ async function exportArchive(
     if (output !== '-') sizeBytes = await volumes.exportFile(name, file, o)
     else await writeBytes(deps, volumes.export(name, o))
   }
-  if (output !== '-') session.output.value({ file, sizeBytes }, `✔ ${file}: ${memory(sizeBytes)}`, file)
+  if (output !== '-') session.output.value({ file, sizeBytes }, `✔ ${file}: ${formatMemory(sizeBytes)}`, file)
   return exitCodes.done
 }
 
-async function transfers(session: Session): Promise<ExitCode> {
+async function transfers(session: CliSession): Promise<ExitCode> {
   const columns: readonly Column<VolumeTransfer>[] = [
     { head: 'VOLUMES', text: ({ volumes }) => volumes.join(', ') },
     { head: 'KIND', text: ({ kind }) => kind },
@@ -302,7 +302,7 @@ async function transfers(session: Session): Promise<ExitCode> {
 }
 
 async function copies(
-  session: Session,
+  session: CliSession,
   name: string | undefined,
   { retired }: { readonly retired?: boolean },
 ): Promise<ExitCode> {
@@ -311,7 +311,7 @@ async function copies(
     { head: 'KIND', text: ({ kind, isRetired }) => (isRetired ? 'retired' : kind) },
     { head: 'NODE', text: ({ nodeName }) => nodeName },
     { head: 'AGE', text: ({ takenAt }) => ageText(session.deps.clock.wallMs() - takenAt.getTime()) },
-    { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
+    { head: 'SIZE', text: ({ sizeBytes }) => formatMemory(sizeBytes) },
     { head: 'VOLUMES', text: ({ volumes }) => volumes.join(', ') },
     {
       head: 'EXPIRES',
@@ -327,7 +327,7 @@ async function copies(
   return exitCodes.done
 }
 
-async function discard(session: Session, ids: readonly string[]): Promise<ExitCode> {
+async function discard(session: CliSession, ids: readonly string[]): Promise<ExitCode> {
   const { volumes } = await session.cluster()
   return removeEach(session, ids, (id) => volumes.discard(id, session.call))
 }

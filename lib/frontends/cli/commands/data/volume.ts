@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
-import { memory } from '../../../../base/text/size-text.js'
+import { formatMemory } from '../../../../base/text/size-text.js'
 import { ageText } from '../../../../model/data/transfer.js'
 import type { Volume } from '../../../../protocol/contract/data/volumes.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Column } from '../../print/print.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { removeEach } from '../remove-each.js'
 import { withVolumeName } from './volume-name.js'
 import { addTransferCommands } from './volume-transfers.js'
@@ -32,7 +32,7 @@ const columnsAt = (wallMs: number): readonly Column<Volume>[] => [
   { head: 'DRIVER', text: ({ copies }) => copies[0]?.driver ?? '-' },
   { head: 'NODE', text: ({ nodeName = '(unbound)', binding }) => (binding ? `${nodeName} (${binding})` : nodeName) },
   { head: 'SERVICES', text: ({ services }) => services.join(', ') || '-' },
-  { head: 'SIZE', text: ({ sizeBytes }) => (sizeBytes === undefined ? '-' : memory(sizeBytes)) },
+  { head: 'SIZE', text: ({ sizeBytes }) => (sizeBytes === undefined ? '-' : formatMemory(sizeBytes)) },
   {
     head: 'NEWEST SNAPSHOT',
     text: ({ copiedAt, isCopyOverdue }) =>
@@ -41,7 +41,7 @@ const columnsAt = (wallMs: number): readonly Column<Volume>[] => [
   { head: 'NEWEST BACKUP', text: ({ backedUpAt }) => (backedUpAt ? `${ageText(wallMs - backedUpAt.getTime())} ago` : '-') },
 ]
 
-async function list(session: Session, { loose }: { readonly loose?: boolean }): Promise<ExitCode> {
+async function list(session: CliSession, { loose }: { readonly loose?: boolean }): Promise<ExitCode> {
   session.output.list(
     await (await session.cluster()).volumes.list({ ...session.call, loose }),
     columnsAt(session.deps.clock.wallMs()),
@@ -50,13 +50,13 @@ async function list(session: Session, { loose }: { readonly loose?: boolean }): 
   return exitCodes.done
 }
 
-async function inspect(session: Session, name: string): Promise<ExitCode> {
+async function inspect(session: CliSession, name: string): Promise<ExitCode> {
   session.output.json(await (await session.cluster()).volumes.get(name, session.call))
   return exitCodes.done
 }
 
 async function bind(
-  session: Session,
+  session: CliSession,
   name: string,
   node: string,
   { empty = false }: { readonly empty?: boolean },
@@ -67,7 +67,7 @@ async function bind(
 }
 
 async function remove(
-  session: Session,
+  session: CliSession,
   names: readonly string[],
   { force = false }: { readonly force?: boolean },
 ): Promise<ExitCode> {

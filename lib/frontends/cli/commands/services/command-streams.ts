@@ -1,6 +1,6 @@
 /** Connects this process's input, output and terminal to a command in a task. */
 import type { JobStreams } from '../../../../protocol/contract/jobs.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import type { TypedInput } from '../../typed-input.js'
 
 export interface StreamChoice {
@@ -10,7 +10,7 @@ export interface StreamChoice {
 
 /** Stdin is opened only when the command starts, so that Ctrl-C works as usual until then. */
 export async function withStreams<T>(
-  { deps }: Session,
+  { deps }: CliSession,
   { hasInput, hasTerminal }: StreamChoice,
   work: (streams: JobStreams) => Promise<T>,
 ): Promise<T> {

@@ -42,7 +42,7 @@ export function namesDirectory(path: string): boolean {
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION
  */
 export function copyModeOf(source: Side, destination: Side): 'inside' | 'onto' {
-  if (source.type === 'missing') throw missing(source.path)
+  if (source.type === 'missing') throw missingPathError(source.path)
   const isDirectory = source.type === 'directory'
   if (!isDirectory && namesDirectory(source.path)) throw copyError(`${source.path} is not a directory`)
   if (destination.type === 'directory')
@@ -52,7 +52,7 @@ export function copyModeOf(source: Side, destination: Side): 'inside' | 'onto' {
   return 'onto'
 }
 
-export function missing(path: string): SkeinError {
+export function missingPathError(path: string): SkeinError {
   return new SkeinError('ERR_SKEIN_NOT_FOUND', `cp: ${path} does not exist`, { kind: 'path', ref: path })
 }
 

@@ -5,8 +5,8 @@ import type { PastRun, Service } from '../../../../protocol/contract/service-sta
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { type Column, durationText } from '../../print/print.js'
-import type { Session } from '../../session.js'
-import { type WaitOptions, waitFor } from './service-wait.js'
+import type { CliSession } from '../../session.js'
+import { type WaitFlags, waitFor } from './service-wait.js'
 
 export function addJobCommands(program: Command, withSession: WithSession): void {
   const job = program.command('job').description('manage jobs: services that run to completion, once or on a schedule')
@@ -73,13 +73,13 @@ function timeText(at: Date | undefined, absent = '-'): string {
   return at?.toISOString().replace(/\.\d+Z$/, 'Z') ?? absent
 }
 
-async function list(session: Session): Promise<ExitCode> {
+async function list(session: CliSession): Promise<ExitCode> {
   const all = await (await session.cluster()).services.list({}, session.call)
   session.output.list({ ...all, items: all.items.filter(({ job }) => job !== undefined) }, jobColumns, ({ id }) => id)
   return exitCodes.done
 }
 
-async function listRuns(session: Session, ref: string): Promise<ExitCode> {
+async function listRuns(session: CliSession, ref: string): Promise<ExitCode> {
   const service = await jobOf(session, ref)
   const { job, version, stale = false } = service
   for (const line of scheduleLines(service)) session.output.print(line)
@@ -87,7 +87,7 @@ async function listRuns(session: Session, ref: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function runNow(session: Session, ref: string, options: WaitOptions & { readonly ifIdle?: boolean }): Promise<ExitCode> {
+async function runNow(session: CliSession, ref: string, options: WaitFlags & { readonly ifIdle?: boolean }): Promise<ExitCode> {
   const service = await jobOf(session, ref)
   const { id, name, stopped, job } = service
   if (stopped) {
@@ -106,7 +106,7 @@ async function runNow(session: Session, ref: string, options: WaitOptions & { re
   return waitFor(session, [await (await session.cluster()).services.restart(id, session.call)], options, 'restart')
 }
 
-async function setSuspended(session: Session, ref: string, { suspended }: { readonly suspended: boolean }): Promise<ExitCode> {
+async function setSuspended(session: CliSession, ref: string, { suspended }: { readonly suspended: boolean }): Promise<ExitCode> {
   const { services } = await session.cluster()
   const service = await services.update(
     ref,
@@ -121,7 +121,7 @@ async function setSuspended(session: Session, ref: string, { suspended }: { read
   return exitCodes.done
 }
 
-async function jobOf(session: Session, ref: string): Promise<Service> {
+async function jobOf(session: CliSession, ref: string): Promise<Service> {
   const service = await (await session.cluster()).services.get(ref, session.call)
   if (service.job === undefined) throw lacks(service.name, 'is not a job')
   return service

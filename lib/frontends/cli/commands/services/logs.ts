@@ -7,9 +7,9 @@ import type { Cluster } from '../../../../protocol/contract/cluster.js'
 import type { LogLine } from '../../../../protocol/contract/insight/logs.js'
 import type { Services } from '../../../../protocol/contract/services.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import { count, instant } from '../../flags.js'
+import { count, parseInstant } from '../../flags.js'
 import { LogPrinter } from '../../print/log-printer.js'
-import { dataDir, type Session } from '../../session.js'
+import { type CliSession, dataDir } from '../../session.js'
 
 type LogOptions = NonNullable<Parameters<Services['logs']>[1]>
 
@@ -51,7 +51,7 @@ export function addLogOptions(command: Command): Command {
 }
 
 /** Connects. A peer that is stopped, still starts or does not listen gives no lines, so the error then leads to its files. */
-export async function clusterForLogs(session: Session): Promise<Cluster> {
+export async function clusterForLogs(session: CliSession): Promise<Cluster> {
   return await session.cluster().catch((error: unknown) => {
     const logsDir = join(dataDir(session.deps, session.options), 'tasks', 'logs')
     if (!(error instanceof SkeinError) || session.signal.aborted || !existsSync(logsDir)) throw error
@@ -61,7 +61,7 @@ export async function clusterForLogs(session: Session): Promise<Cluster> {
 }
 
 /** The flags as the API wants them. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function logOptions(session: Session, flags: LogFlags): LogOptions {
+export function logOptions(session: CliSession, flags: LogFlags): LogOptions {
   const { follow = false, until, grep, ignoreCase, stream, head, traces } = flags
   // A script that asks for a number of lines, or for JSON, may count what it gets.
   const isForPeople =
@@ -86,7 +86,7 @@ export function logOptions(session: Session, flags: LogFlags): LogOptions {
  * @param nameOf Returns the display name for a task id.
  */
 export async function printLogs<Line extends LogLine>(
-  session: Session,
+  session: CliSession,
   flags: LogFlags & PrintFlags,
   lines: AsyncIterable<Line>,
   nameOf: (task: string, line: Line) => string | Promise<string>,
@@ -128,12 +128,12 @@ function tailOf({ tail }: LogFlags): Pick<LogOptions, 'tail'> {
   return tail === undefined ? {} : { tail }
 }
 
-export function sinceOf({ since }: LogFlags, session: Session): Pick<LogOptions, 'since'> {
+export function sinceOf({ since }: LogFlags, session: CliSession): Pick<LogOptions, 'since'> {
   return since === undefined ? {} : { since: instantOf('since', since, session) }
 }
 
-function instantOf(option: string, text: string, { deps }: Session): Date {
-  const at = instant(text, deps.clock.wallMs())
+function instantOf(option: string, text: string, { deps }: CliSession): Date {
+  const at = parseInstant(text, deps.clock.wallMs())
   if (at !== undefined) return at
   const message = `--${option}: expected a duration such as 10m or a date such as 2026-01-31T12:00:00Z, got "${text}"`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option, got: text })

@@ -10,8 +10,8 @@ import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { age, type Column, printable } from '../../print/print.js'
 import { reportRollback } from '../../print/rollback-report.js'
-import type { Session } from '../../session.js'
-import { showWait, type WaitOptions, waitFor } from './service-wait.js'
+import type { CliSession } from '../../session.js'
+import { showWait, type WaitFlags, waitFor } from './service-wait.js'
 
 export function addRolloutCommands(program: Command, withSession: WithSession): void {
   const rollout = program.command('rollout').description('manage rolling updates and canary deployments')
@@ -33,9 +33,9 @@ export function addRolloutCommands(program: Command, withSession: WithSession): 
 }
 
 export async function rollBack(
-  session: Session,
+  session: CliSession,
   ref: string,
-  options: WaitOptions & { readonly to?: number },
+  options: WaitFlags & { readonly to?: number },
 ): Promise<ExitCode> {
   const { services } = await session.cluster()
   const service = await services.rollback(ref, { ...session.call, ...(options.to !== undefined && { to: options.to }) })
@@ -43,32 +43,32 @@ export async function rollBack(
   return waitFor(session, [service], options)
 }
 
-async function status(session: Session, ref: string, { wait }: { readonly wait?: boolean }): Promise<ExitCode> {
+async function status(session: CliSession, ref: string, { wait }: { readonly wait?: boolean }): Promise<ExitCode> {
   const service = await (await session.cluster()).services.get(ref, session.call)
   if (!wait) return printStatus(session, service)
   await showWait(session, [service], 'nothing')
   return status(session, service.id, {})
 }
 
-async function pause(session: Session, ref: string): Promise<ExitCode> {
+async function pause(session: CliSession, ref: string): Promise<ExitCode> {
   return printStatus(session, await (await session.cluster()).services.pauseRollout(ref, session.call))
 }
 
-async function resume(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
+async function resume(session: CliSession, ref: string, options: WaitFlags): Promise<ExitCode> {
   return waitFor(session, [await (await session.cluster()).services.resumeRollout(ref, session.call)], options)
 }
 
-async function promote(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
+async function promote(session: CliSession, ref: string, options: WaitFlags): Promise<ExitCode> {
   return waitFor(session, [await (await session.cluster()).services.promoteRollout(ref, session.call)], options)
 }
 
-async function abort(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
+async function abort(session: CliSession, ref: string, options: WaitFlags): Promise<ExitCode> {
   const service = await (await session.cluster()).services.abortRollout(ref, session.call)
   reportRollback(session, service)
   return waitFor(session, [service], options)
 }
 
-function printStatus({ output, deps }: Session, service: Service): ExitCode {
+function printStatus({ output, deps }: CliSession, service: Service): ExitCode {
   const { id, name, specVersion, running, ready, desired, rollout, stale } = service
   const value = {
     service: id,
@@ -115,7 +115,7 @@ function rolloutLines(service: Service, nowMs: number): readonly string[] {
   ]
 }
 
-async function history(session: Session, ref: string): Promise<ExitCode> {
+async function history(session: CliSession, ref: string): Promise<ExitCode> {
   const { services } = await session.cluster()
   const { id, version, stale = false } = await services.get(ref, session.call)
   const nowMs = session.deps.clock.wallMs()

@@ -9,8 +9,8 @@ import { autoscalePrefix, autoscaleSettings } from '../../service-spec/autoscale
 import { changeSpec, valueAt } from '../../service-spec/change.js'
 import { addAutoscaleOptions, autoscaleChangesFrom } from '../../service-spec/options.js'
 import type { FlagContext } from '../../service-spec/setting.js'
-import type { Session } from '../../session.js'
-import { type WaitOptions, waitFor } from './service-wait.js'
+import type { CliSession } from '../../session.js'
+import { type WaitFlags, waitFor } from './service-wait.js'
 
 export function addAutoscaleCommand(service: Command, withSession: WithSession, context: FlagContext): void {
   const command = service
@@ -22,7 +22,7 @@ export function addAutoscaleCommand(service: Command, withSession: WithSession, 
   addSharedOptions(command).action(withSession(autoscale))
 }
 
-async function autoscale(session: Session, ref: string, options: OptionValues & WaitOptions): Promise<ExitCode> {
+async function autoscale(session: CliSession, ref: string, options: OptionValues & WaitFlags): Promise<ExitCode> {
   const changes = autoscaleChangesFrom(options)
   if (options.off && changes.length > 0)
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', '--off disables autoscaling and cannot be combined with other flags', {

@@ -5,7 +5,7 @@ import type { OptionValues } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { makeId } from '../../../../base/ids.js'
 import { loadEnvFile } from '../../../../features/stacks/compose/load-env-file.js'
-import type { ReadFile } from '../../../../features/stacks/compose/source/contents.js'
+import type { ReadFile } from '../../../../features/stacks/compose/source/referenced-files.js'
 import { defaultImageDriver, driverOf } from '../../../../model/nodes/driver-abilities.js'
 import { lacksDocker, noDockerAdvice, processTutorial } from '../../../../model/nodes/no-docker.js'
 import { ignoredReplicasText } from '../../../../model/spec/autoscale.js'
@@ -16,18 +16,18 @@ import { printNotice } from '../../print/progress.js'
 import { transferView } from '../../print/transfer-view.js'
 import { fileReader } from '../../read-file.js'
 import { changeSpec } from '../../service-spec/change.js'
-import { changesFrom, modes } from '../../service-spec/options.js'
-import type { Session } from '../../session.js'
-import { type WaitOptions, waitFor } from './service-wait.js'
+import { changesFrom, serviceModes } from '../../service-spec/options.js'
+import type { CliSession } from '../../session.js'
+import { type WaitFlags, waitFor } from './service-wait.js'
 
-export interface SpecFlags extends OptionValues, WaitOptions {
+export interface SpecFlags extends OptionValues, WaitFlags {
   readonly name?: string
   readonly image?: string
-  readonly mode?: keyof typeof modes
+  readonly mode?: keyof typeof serviceModes
   readonly envFile?: readonly string[]
 }
 
-export async function createService(session: Session, command: readonly string[], options: SpecFlags): Promise<ExitCode> {
+export async function createService(session: CliSession, command: readonly string[], options: SpecFlags): Promise<ExitCode> {
   if (command.length === 0 && options.image === undefined) {
     const message = "missing required argument 'command'; write it after --, or give --image IMAGE"
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'command' })
@@ -42,7 +42,7 @@ export async function createService(session: Session, command: readonly string[]
   )
 }
 
-async function warnOfNoDocker(session: Session, { name, task }: ServiceSpec): Promise<void> {
+async function warnOfNoDocker(session: CliSession, { name, task }: ServiceSpec): Promise<void> {
   const driver = driverOf(task)
   if (driver !== defaultImageDriver) return
   const { nodes } = await session.cluster()
@@ -54,7 +54,7 @@ async function warnOfNoDocker(session: Session, { name, task }: ServiceSpec): Pr
 }
 
 /** Uploads the folders that the spec names, and shows the progress. */
-export async function withFilesSent(session: Session, spec: ServiceSpec): Promise<ServiceSpec> {
+export async function withFilesSent(session: CliSession, spec: ServiceSpec): Promise<ServiceSpec> {
   const show = transferView(session)
   const { services } = await session.cluster()
   return await services.sendFiles(spec, {
@@ -64,13 +64,13 @@ export async function withFilesSent(session: Session, spec: ServiceSpec): Promis
 }
 
 /** Resolves the spec's tag, and warns if the registry did not deliver. */
-export async function withImagePinned(session: Session, spec: ServiceSpec): Promise<ServiceSpec> {
+export async function withImagePinned(session: CliSession, spec: ServiceSpec): Promise<ServiceSpec> {
   const onWarning = (text: string): void => printNotice(session, { type: 'warning', about: 'image', text })
   return await (await session.cluster()).images.pin(spec, { ...session.call, onWarning })
 }
 
 /** `skein run IMAGE`. */
-export function runImage(session: Session, image: string, command: readonly string[], options: SpecFlags): Promise<ExitCode> {
+export function runImage(session: CliSession, image: string, command: readonly string[], options: SpecFlags): Promise<ExitCode> {
   return createService(session, command, { ...options, image })
 }
 
@@ -78,13 +78,13 @@ export function runImage(session: Session, image: string, command: readonly stri
  * Builds a spec from the command and the flags. The default name is the image or the command, plus a random suffix.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_INVALID_SPEC
  */
-export async function specFrom(session: Session, command: readonly string[], options: SpecFlags): Promise<ServiceSpec> {
+export async function specFrom(session: CliSession, command: readonly string[], options: SpecFlags): Promise<ServiceSpec> {
   const { deps } = session
   const fileEnv = await readEnvFiles(session, options.envFile)
   const name =
     options.name ?? `${nameOf(options.image?.replace(/[:@][^/]*$/, '') ?? command[0])}-${makeId(deps.random).slice(0, 5)}`
   const isJob = (options.schedule ?? options.maxConcurrent ?? options.jobDeadline) !== undefined
-  const mode = modes[options.mode ?? (isJob ? 'replicated-job' : 'replicated')]
+  const mode = serviceModes[options.mode ?? (isJob ? 'replicated-job' : 'replicated')]
   const bare = { name, task: command.length === 0 ? {} : { command }, ...(mode && { mode }) }
   const spec = await checked(changeSpec(bare, changesFrom('create', options, { ...deps, fileEnv })))
   if (spec.autoscale !== undefined && options.replicas !== undefined) session.output.warn(ignoredReplicasText(name))
@@ -107,7 +107,10 @@ function nameOf(file = ''): string {
 }
 
 /** The variables of all files together; a later file wins. @throws {SkeinError} naming file and line */
-export async function readEnvFiles(session: Session, files: readonly string[] = []): Promise<Readonly<Record<string, string>>> {
+export async function readEnvFiles(
+  session: CliSession,
+  files: readonly string[] = [],
+): Promise<Readonly<Record<string, string>>> {
   const { env, cwd } = session.deps
   const read: ReadFile = (file, bytesMax) => fileReader(session)(resolve(cwd, file), bytesMax)
   let all: Readonly<Record<string, string>> = {}

@@ -4,7 +4,7 @@ import { describeServiceReason } from '../../../../model/reasons/service.js'
 import { isAlreadyRebalancing, type RebalancePlan, tasksText } from '../../../../model/tasks/rebalance.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { printable } from '../../print/print.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 
 interface RebalanceFlags {
   readonly plan?: true
@@ -12,7 +12,7 @@ interface RebalanceFlags {
 }
 
 /** Without names, takes every service, and passes over those that cannot move now. */
-export async function rebalanceServices(session: Session, refs: readonly string[], flags: RebalanceFlags): Promise<ExitCode> {
+export async function rebalanceServices(session: CliSession, refs: readonly string[], flags: RebalanceFlags): Promise<ExitCode> {
   const { services } = await session.cluster()
   const names = refs.length > 0 ? refs : (await services.list({}, session.call)).items.map(({ name }) => name)
   // Look up all services before changing any, so that a typo changes nothing.

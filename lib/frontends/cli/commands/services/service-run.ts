@@ -5,9 +5,9 @@ import type { JobRun, JobStreams } from '../../../../protocol/contract/jobs.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import { addCommandRunner } from '../../command-runner.js'
 import { type ExitCode, exitCodeOf, exitCodes } from '../../exit-codes.js'
-import { pair } from '../../flags.js'
+import { collectPairs } from '../../flags.js'
 import { LogPrinter } from '../../print/log-printer.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { withStreams } from './command-streams.js'
 
 interface RunFlags {
@@ -23,13 +23,13 @@ export function addServiceRun(service: Command, withSession: WithSession): void 
   const command = addCommandRunner(service, 'run', '<service> <command...>')
     .usage('[flags] <service> -- <command...>')
     .description('run a one-off command in a new task of a service, and exit with its exit code')
-    .option('-e, --env <KEY=VALUE>', 'set an environment variable for this command; may be repeated', pair)
+    .option('-e, --env <KEY=VALUE>', 'set an environment variable for this command; may be repeated', collectPairs)
     .option('-i, --interactive', 'pass stdin to the command, and print its output byte for byte')
     .option('-t, --tty', 'allocate a TTY; on a terminal, also pass stdin')
   addSharedOptions(command).action(withSession(runOnce))
 }
 
-async function runOnce(session: Session, ref: string, command: readonly string[], flags: RunFlags): Promise<ExitCode> {
+async function runOnce(session: CliSession, ref: string, command: readonly string[], flags: RunFlags): Promise<ExitCode> {
   const { output, deps } = session
   const { env, interactive = false, tty: hasTerminal = false } = flags
   const hasInput = interactive || (hasTerminal && deps.isTyped)
@@ -53,7 +53,7 @@ async function runOnce(session: Session, ref: string, command: readonly string[]
 }
 
 /** Prints a run's lines, and resolves with its exit code. */
-export async function printRun(session: Session, run: JobRun): Promise<ExitCode> {
+export async function printRun(session: CliSession, run: JobRun): Promise<ExitCode> {
   const { output, deps, signal } = session
   // The explanation is optional. The loop below reports a lost cluster.
   const cancel = deps.clock.after(explainAfterMs, () => void explainWait(session, run).catch(() => {}))
@@ -76,7 +76,7 @@ export async function printRun(session: Session, run: JobRun): Promise<ExitCode>
   return exitCode as ExitCode // the command's own code, as with `docker run`
 }
 
-async function explainWait(session: Session, { id }: JobRun): Promise<void> {
+async function explainWait(session: CliSession, { id }: JobRun): Promise<void> {
   const { services, tasks } = await session.cluster()
   const { name, gate, why } = await services.get(id, session.call)
   if (gate !== undefined) session.output.print(`${name} ${why}`)

@@ -3,8 +3,8 @@ import type { Command } from 'commander'
 import type { Service } from '../../../../protocol/contract/service-state.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import type { Session } from '../../session.js'
-import { showWait, type WaitOptions, waitFor } from './service-wait.js'
+import type { CliSession } from '../../session.js'
+import { showWait, type WaitFlags, waitFor } from './service-wait.js'
 
 export function addServiceStopCommands(service: Command, withSession: WithSession): void {
   const add = (usage: string, description: string): Command =>
@@ -21,7 +21,7 @@ export function addServiceStopCommands(service: Command, withSession: WithSessio
 }
 
 /** All stops are stored before the first wait, so that an offline node leaves no service running. */
-async function stop(session: Session, refs: readonly string[], { detach = false }: WaitOptions): Promise<ExitCode> {
+async function stop(session: CliSession, refs: readonly string[], { detach = false }: WaitFlags): Promise<ExitCode> {
   const { services } = await session.cluster()
   const stopped: Service[] = []
   const onWarning = session.output.warn
@@ -36,7 +36,7 @@ async function stop(session: Session, refs: readonly string[], { detach = false 
   return exitCodes.done
 }
 
-async function start(session: Session, refs: readonly string[], options: WaitOptions): Promise<ExitCode> {
+async function start(session: CliSession, refs: readonly string[], options: WaitFlags): Promise<ExitCode> {
   const { services } = await session.cluster()
   const started: Service[] = []
   for (const id of await idsOf(session, refs)) started.push(await services.start(id, session.call))
@@ -44,7 +44,7 @@ async function start(session: Session, refs: readonly string[], options: WaitOpt
 }
 
 /** Looks up all services before any is changed, so that a typo changes nothing. */
-async function idsOf(session: Session, refs: readonly string[]): Promise<ReadonlySet<string>> {
+async function idsOf(session: CliSession, refs: readonly string[]): Promise<ReadonlySet<string>> {
   const { services } = await session.cluster()
   return new Set(await Promise.all(refs.map(async (ref) => (await services.get(ref, session.call)).id)))
 }

@@ -8,9 +8,9 @@ import { isScaledOrRelabelled, type ServiceSpec } from '../../../../model/spec/s
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../../print/plan-text.js'
 import { changeSpec, missingNames } from '../../service-spec/change.js'
-import { type Difference, differences } from '../../service-spec/differences.js'
+import { type SettingDifference, settingDifferences } from '../../service-spec/differences.js'
 import { changesFrom, rejectMixedForms } from '../../service-spec/options.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { readEnvFiles, type SpecFlags, specFrom, withFilesSent, withImagePinned } from './service-create.js'
 import { waitFor } from './service-wait.js'
 
@@ -52,7 +52,7 @@ export interface UpdateFlags extends SpecFlags {
 }
 
 /** @param args The service and, where there is one, its new command; with `--name` the new command alone. */
-export async function updateService(session: Session, args: readonly string[], options: UpdateFlags): Promise<ExitCode> {
+export async function updateService(session: CliSession, args: readonly string[], options: UpdateFlags): Promise<ExitCode> {
   const { name } = options
   if (options.exitCode && !options.plan) throw invalid('--exit-code requires a plan; add --plan')
   if (name !== undefined) return replaceSpec(session, args, { ...options, name })
@@ -62,7 +62,7 @@ export async function updateService(session: Session, args: readonly string[], o
 }
 
 async function changeSettings(
-  session: Session,
+  session: CliSession,
   ref: string,
   command: readonly string[],
   options: UpdateFlags,
@@ -94,7 +94,7 @@ async function changeSettings(
 
 /** Replaces the spec with what `create` would build. Replicas, autoscaling and labels stay, because `scale` and stacks manage them. */
 async function replaceSpec(
-  session: Session,
+  session: CliSession,
   command: readonly string[],
   options: UpdateFlags & { readonly name: string },
 ): Promise<ExitCode> {
@@ -124,7 +124,7 @@ async function replaceSpec(
  * Whether the user may have forgotten a flag: a setting was removed and none of its kind was added. A removed variable always
  * counts.
  */
-function hasDropped(found: readonly Difference[]): boolean {
+function hasDropped(found: readonly SettingDifference[]): boolean {
   const replaced = new Set(found.filter(({ type }) => type === 'added').map(({ flag }) => flag))
   return found.some(({ type, flag }) => type === 'removed' && (flag === 'env' || !replaced.has(flag)))
 }
@@ -134,11 +134,16 @@ interface Edit {
   /** The flags name only labels and replicas. */
   readonly isScale?: boolean
   /** Notes for the user, printed after the differences. */
-  readonly remarks: (before: ServiceSpec, found: readonly Difference[]) => readonly string[]
+  readonly remarks: (before: ServiceSpec, found: readonly SettingDifference[]) => readonly string[]
 }
 
 /** Writes the spec that `change` returns, prints the differences and waits. */
-async function write(session: Session, ref: string, options: UpdateFlags, { change, remarks, isScale }: Edit): Promise<ExitCode> {
+async function write(
+  session: CliSession,
+  ref: string,
+  options: UpdateFlags,
+  { change, remarks, isScale }: Edit,
+): Promise<ExitCode> {
   const { output } = session
   const { services } = await session.cluster()
   if (options.plan) return printPlan(session, ref, options, change)
@@ -166,7 +171,7 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
       ? await services.update(ref, remember, session.call)
       : await services.replace(ref, remember((await services.get(ref, session.call)).spec), options.ifVersion, session.call)
   if (before !== undefined && !output.options.quiet) {
-    const found = differences(before, service.spec)
+    const found = settingDifferences(before, service.spec)
     const texts = found.length === 0 ? [`${service.name}: no setting changes`] : found.map(({ text }) => text)
     for (const text of [...texts, ...remarks(before, found)]) output.print(text)
   }
@@ -176,7 +181,7 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
   return waitFor(session, [service], options, before && isScaledOrRelabelled(before, service.spec) ? 'scale' : 'deploy')
 }
 
-async function warnOfInterruption(session: Session, ref: string, change: Edit['change']): Promise<void> {
+async function warnOfInterruption(session: CliSession, ref: string, change: Edit['change']): Promise<void> {
   const { services } = await session.cluster()
   const current = await services.get(ref, session.call)
   // Imported lazily because it loads the validation library.
@@ -188,7 +193,7 @@ async function warnOfInterruption(session: Session, ref: string, change: Edit['c
 }
 
 async function printPlan(
-  session: Session,
+  session: CliSession,
   ref: string,
   { force, exitCode }: UpdateFlags,
   change: Edit['change'],

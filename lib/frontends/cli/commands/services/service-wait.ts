@@ -4,20 +4,20 @@ import type { ServiceOutcome, ServiceWaitEvent, ServiceWaitOptions } from '../..
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { progressOptions, reachedText } from '../../print/progress.js'
 import { addressLines, failureWith } from '../../print/service-outcomes.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 
-export interface WaitOptions {
+export interface WaitFlags {
   readonly detach?: boolean
 }
 
-export type ChangeKind = NonNullable<ServiceWaitOptions['after']>
+export type AwaitedChange = NonNullable<ServiceWaitOptions['after']>
 
 /** Waits for all services unless `detach` is set. Prints their final state: one service as an object, several as a list. */
 export async function waitFor(
-  session: Session,
+  session: CliSession,
   changed: readonly Service[],
-  { detach = false }: WaitOptions,
-  kind: ChangeKind = 'deploy',
+  { detach = false }: WaitFlags,
+  kind: AwaitedChange = 'deploy',
 ): Promise<ExitCode> {
   const { services } = await session.cluster()
   // A service that is named twice is shown once.
@@ -55,9 +55,9 @@ export async function waitFor(
 
 /** Waits with progress on stderr. After a failure, the JSON holds the outcome of each service beside the error. */
 export async function showWait(
-  session: Session,
+  session: CliSession,
   changed: readonly Service[],
-  after: ChangeKind,
+  after: AwaitedChange,
 ): Promise<readonly ServiceOutcome[]> {
   const { services } = await session.cluster()
   const call = progressOptions(session)

@@ -19,7 +19,7 @@ import { progressOptions } from '../../print/progress.js'
 import { serviceNotes } from '../../print/service-notes.js'
 import { addChangeOptions, addSpecOptions } from '../../service-spec/options.js'
 import type { FlagContext } from '../../service-spec/setting.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { addHoldCommands } from '../http.js'
 import { removeEach } from '../remove-each.js'
 import { scheduleLines } from './job.js'
@@ -31,7 +31,7 @@ import { rebalanceServices } from './service-rebalance.js'
 import { addServiceRun } from './service-run.js'
 import { addServiceStopCommands } from './service-stop.js'
 import { UpdateCommand, updateService } from './service-update.js'
-import { type ChangeKind, type WaitOptions, waitFor } from './service-wait.js'
+import { type AwaitedChange, type WaitFlags, waitFor } from './service-wait.js'
 import { inSlotOrder, taskColumns } from './task.js'
 
 export function addServiceCommands(program: Command, withSession: WithSession, context: FlagContext): void {
@@ -133,13 +133,13 @@ function countText({ running, desired, completed, job, stopped, spec: { mode } }
   return `${job.completed}/${desired} completed${mode?.schedule ? ` (${mode.schedule.cron}${mode.schedule.suspended ? ', suspended' : ''})` : ''}`
 }
 
-async function list(session: Session): Promise<ExitCode> {
+async function list(session: CliSession): Promise<ExitCode> {
   const services = await (await session.cluster()).services.list({}, session.call)
   session.output.list(services, serviceColumns, ({ id }) => id)
   return exitCodes.done
 }
 
-async function ps(session: Session, ref: string): Promise<ExitCode> {
+async function ps(session: CliSession, ref: string): Promise<ExitCode> {
   const cluster = await session.cluster()
   const service = await cluster.services.get(ref, session.call)
   const { id, name, why } = service
@@ -166,7 +166,7 @@ async function ps(session: Session, ref: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function inspect(session: Session, ref: string): Promise<ExitCode> {
+async function inspect(session: CliSession, ref: string): Promise<ExitCode> {
   session.output.json(await (await session.cluster()).services.get(ref, session.call))
   return exitCodes.done
 }
@@ -196,7 +196,7 @@ function endpointColumns(nodes: readonly Node[]): readonly Column<Endpoint>[] {
   ]
 }
 
-async function endpoints(session: Session, ref: string): Promise<ExitCode> {
+async function endpoints(session: CliSession, ref: string): Promise<ExitCode> {
   const cluster = await session.cluster()
   const found = await cluster.services.endpoints(ref, session.call)
   const nodes = await cluster.nodes.list(session.call)
@@ -204,7 +204,7 @@ async function endpoints(session: Session, ref: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function scale(session: Session, targets: readonly string[], options: WaitOptions): Promise<ExitCode> {
+async function scale(session: CliSession, targets: readonly string[], options: WaitFlags): Promise<ExitCode> {
   const parsed = targets.map((target) => {
     const found = /^([^=]+)=(\d{1,9})$/.exec(target)
     if (found !== null) return { ref: found[1] as string, replicas: Number(found[2]) }
@@ -220,16 +220,16 @@ async function scale(session: Session, targets: readonly string[], options: Wait
   return changeEach(session, changes, options, 'scale')
 }
 
-async function restart(session: Session, refs: readonly string[], options: WaitOptions): Promise<ExitCode> {
+async function restart(session: CliSession, refs: readonly string[], options: WaitFlags): Promise<ExitCode> {
   const changes = refs.map((ref) => ({ ref, change: (services: Services) => services.restart(ref, session.call) }))
   return changeEach(session, changes, options, 'restart')
 }
 
 async function changeEach(
-  session: Session,
+  session: CliSession,
   changes: readonly { readonly ref: string; readonly change: (services: Services) => Promise<Service> }[],
-  options: WaitOptions,
-  kind: ChangeKind,
+  options: WaitFlags,
+  kind: AwaitedChange,
 ): Promise<ExitCode> {
   const { services } = await session.cluster()
   // Look up all services before changing any, so that a typo changes nothing.
@@ -239,7 +239,7 @@ async function changeEach(
   return waitFor(session, changed, options, kind)
 }
 
-async function remove(session: Session, refs: readonly string[], { detach = false }: WaitOptions): Promise<ExitCode> {
+async function remove(session: CliSession, refs: readonly string[], { detach = false }: WaitFlags): Promise<ExitCode> {
   const { services, volumes } = await session.cluster()
   const removed: NamedGoal[] = []
   const removal = async (ref: string): Promise<void> => {
@@ -255,7 +255,7 @@ async function remove(session: Session, refs: readonly string[], { detach = fals
   })
 }
 
-async function logs(session: Session, ref: string, flags: LogFlags & { readonly access?: true }): Promise<ExitCode> {
+async function logs(session: CliSession, ref: string, flags: LogFlags & { readonly access?: true }): Promise<ExitCode> {
   const options = { ...logOptions(session, flags), ...(flags.access && { access: true }) }
   const { services } = await clusterForLogs(session)
   let name: string | undefined

@@ -1,8 +1,8 @@
 /** `skein task exec`, `cp` and `skein task stats`. */
 import type { Command } from 'commander'
-import { limited } from '../../../../base/async/limited.js'
+import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { isSkeinError, messageOf } from '../../../../base/errors.js'
-import { memory } from '../../../../base/text/size-text.js'
+import { formatMemory } from '../../../../base/text/size-text.js'
 import { isContainer } from '../../../../model/nodes/driver-abilities.js'
 import type { UnitStats } from '../../../../model/tasks/task-io.js'
 import type { Cluster } from '../../../../protocol/contract/cluster.js'
@@ -10,9 +10,9 @@ import type { Task } from '../../../../protocol/contract/tasks.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import { addCommandRunner } from '../../command-runner.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import { pair as variable } from '../../flags.js'
+import { collectPairs as variable } from '../../flags.js'
 import { type Column, printable } from '../../print/print.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { withStreams } from './command-streams.js'
 import { addCopyOptions, copyOfTask } from './task-copy.js'
 
@@ -47,7 +47,7 @@ export function addTaskAccessCommands(task: Command, withSession: WithSession): 
     .action(withSession(stats))
 }
 
-async function exec(session: Session, ref: string, command: readonly string[], flags: ExecFlags): Promise<ExitCode> {
+async function exec(session: CliSession, ref: string, command: readonly string[], flags: ExecFlags): Promise<ExitCode> {
   const { deps, signal } = session
   const cluster = await session.cluster()
   const hasTerminal = flags.tty ?? (deps.isTyped && deps.stdout.isTTY && (await runsContainers(session, cluster, ref)))
@@ -60,7 +60,7 @@ async function exec(session: Session, ref: string, command: readonly string[], f
   )) as ExitCode
 }
 
-async function runsContainers(session: Session, { services }: Cluster, ref: string): Promise<boolean> {
+async function runsContainers(session: CliSession, { services }: Cluster, ref: string): Promise<boolean> {
   // Names and ids of tasks begin with those of their service.
   return isContainer((await services.get(ref.split('.')[0] as string, session.call)).spec.task)
 }
@@ -69,17 +69,17 @@ const columns: readonly Column<Row>[] = [
   { head: 'NAME', text: ({ name }) => name },
   { head: 'NODE', text: ({ nodeName }) => nodeName ?? '-' },
   { head: 'CPU', text: ({ cpus }) => `${(cpus * 100).toFixed(1)}%` },
-  { head: 'MEMORY', text: (row) => `${memory(row.memoryBytes)} / ${memory(row.memoryLimitBytes)}` },
+  { head: 'MEMORY', text: (row) => `${formatMemory(row.memoryBytes)} / ${formatMemory(row.memoryLimitBytes)}` },
   { head: 'PIDS', text: ({ pids }) => String(pids) },
   { head: 'NET IN / OUT', text: (row) => pair(row.receivedBytes, row.sentBytes) },
   { head: 'DISK READ / WRITTEN', text: (row) => pair(row.readBytes, row.writtenBytes) },
 ]
 
 function pair(a: number | undefined, b: number | undefined): string {
-  return a === undefined || b === undefined ? '-' : `${memory(a)} / ${memory(b)}`
+  return a === undefined || b === undefined ? '-' : `${formatMemory(a)} / ${formatMemory(b)}`
 }
 
-async function stats(session: Session, refs: readonly string[]): Promise<ExitCode> {
+async function stats(session: CliSession, refs: readonly string[]): Promise<ExitCode> {
   const { tasks, services } = await session.cluster()
   const running = async (filter: { service?: string }): Promise<readonly Task[]> =>
     (await tasks.list(filter, session.call)).items.filter(isMeasurable)
@@ -96,12 +96,12 @@ export function isMeasurable({ observed, away }: Task): boolean {
 }
 
 export async function printStats(
-  session: Session,
+  session: CliSession,
   chosen: readonly Task[],
   { skipsEnded }: { readonly skipsEnded: boolean },
 ): Promise<ExitCode> {
   const { tasks } = await session.cluster()
-  const limit = limited(measurementsMax)
+  const limit = limitConcurrency(measurementsMax)
   let code: ExitCode = exitCodes.done
   const measure = async ({ id, name, nodeName }: Task): Promise<readonly Row[]> => {
     try {

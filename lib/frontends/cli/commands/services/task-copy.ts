@@ -7,15 +7,15 @@ import type { PathStat } from '../../../../model/tasks/task-io.js'
 import type { Task, Tasks } from '../../../../protocol/contract/tasks.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { printable } from '../../print/print.js'
-import type { Session } from '../../session.js'
-import { type CopyRequest, copyError, copyModeOf, copyRequestOf, missing, namesDirectory } from './copy-rules.js'
+import type { CliSession } from '../../session.js'
+import { type CopyRequest, copyError, copyModeOf, copyRequestOf, missingPathError, namesDirectory } from './copy-rules.js'
 
 export interface CopyFlags {
   readonly followLink?: boolean
 }
 
 interface Copy extends CopyRequest, CopyFlags {
-  readonly session: Session
+  readonly session: CliSession
   readonly tasks: Tasks
 }
 
@@ -23,18 +23,18 @@ export function addCopyOptions(command: Command): Command {
   return command.option('-L, --follow-link', 'if the source is a symbolic link, copy what it leads to')
 }
 
-export async function copyOfTask(session: Session, source: string, destination: string, flags: CopyFlags): Promise<ExitCode> {
+export async function copyOfTask(session: CliSession, source: string, destination: string, flags: CopyFlags): Promise<ExitCode> {
   const request = copyRequestOf(source, destination)
   const { tasks } = await session.cluster()
   const hint = `name one, such as ${request.ref}.1`
   const task = request.ref.includes('.')
     ? await tasks.get(request.ref, session.call)
     : onlyOf(request.ref, await runningTasksOf(session, request.ref), hint)
-  return await copy(session, { ...request, ref: task.id }, flags)
+  return await copyTaskFiles(session, { ...request, ref: task.id }, flags)
 }
 
 /** By slot. During an update, a slot's newest task comes first. @throws {SkeinError} ERR_SKEIN_PRECONDITION if none runs */
-export async function runningTasksOf(session: Session, service: string): Promise<readonly [Task, ...Task[]]> {
+export async function runningTasksOf(session: CliSession, service: string): Promise<readonly [Task, ...Task[]]> {
   const { items } = await (await session.cluster()).tasks.list({ service }, session.call)
   const [first, ...rest] = items
     .filter(({ observed, desired, away }) => ['starting', 'running'].includes(observed) && desired === 'running' && !away)
@@ -54,7 +54,11 @@ export function onlyOf(service: string, [first, ...others]: readonly [Task, ...T
 }
 
 /** @param request Its `ref` is a task's id, so that all steps reach the same container. */
-export async function copy(session: Session, request: CopyRequest, { followLink = false }: CopyFlags): Promise<ExitCode> {
+export async function copyTaskFiles(
+  session: CliSession,
+  request: CopyRequest,
+  { followLink = false }: CopyFlags,
+): Promise<ExitCode> {
   const { tasks } = await session.cluster()
   await (request.direction === 'in' ? copyIn : copyOut)({ ...request, followLink, session, tasks })
   return exitCodes.done
@@ -65,7 +69,7 @@ async function copyOut(copy: Copy): Promise<void> {
   const { deps, signal } = session
   const source = await remoteAt(copy, remote, followLink || namesDirectory(remote) ? 'follow' : 'keep')
   if (local === '-') {
-    if (source.type === 'missing') throw missing(remote)
+    if (source.type === 'missing') throw missingPathError(remote)
     for await (const chunk of tasks.readArchive(ref, remote.endsWith('/.') ? `${source.path}/.` : source.path, { signal })) {
       deps.stdout.write(chunk)
       await deps.stdout.ready()
@@ -75,7 +79,7 @@ async function copyOut(copy: Copy): Promise<void> {
   const destination = await localAt(resolve(deps.cwd, local), 'follow')
   const location = copyModeOf({ ...source, path: remote }, { ...destination, path: local })
   const target = location === 'inside' ? join(destination.path, posix.basename(posix.resolve(remote))) : destination.path
-  if ((await localAt(dirname(target), 'follow')).type !== 'directory') throw missing(dirname(target))
+  if ((await localAt(dirname(target), 'follow')).type !== 'directory') throw missingPathError(dirname(target))
   const { unpackCopy } = await import('../../../../runtime/files/copy/index.js')
   for (const path of await unpackCopy(tasks.readArchive(ref, source.path, { signal }), posix.basename(source.path), target))
     warnOfLeftOut(session, path)
@@ -123,6 +127,6 @@ async function localAt(path: string, links: 'follow' | 'keep'): Promise<{ path: 
   return { path: await realpath(path), type: found.isDirectory() ? 'directory' : 'file' }
 }
 
-function warnOfLeftOut({ output }: Session, path: string): void {
+function warnOfLeftOut({ output }: CliSession, path: string): void {
   output.warn(`${printable(path)} is a device, a pipe or a socket, and is not copied`)
 }

@@ -5,7 +5,7 @@ import type { Task, Why } from '../../../../protocol/contract/tasks.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { age, type Column, printable } from '../../print/print.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { addLogOptions, clusterForLogs, type LogFlags, logOptions, printLogs } from './logs.js'
 import { addTaskAccessCommands } from './task-access.js'
 
@@ -57,11 +57,13 @@ function reasonOf(task: Task): string {
 
 /** By service, then slot, the newest attempt first. */
 export function inSlotOrder(tasks: readonly Task[]): readonly Task[] {
-  return [...tasks].sort((a, b) => compare(a.serviceName, b.serviceName) || a.slot - b.slot || b.generation - a.generation)
+  return [...tasks].sort(
+    (a, b) => compareCodeUnits(a.serviceName, b.serviceName) || a.slot - b.slot || b.generation - a.generation,
+  )
 }
 
 /** Compares by code units, so that the order is the same on every host. */
-export function compare(a: string, b: string): number {
+export function compareCodeUnits(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
@@ -79,7 +81,7 @@ function toneOf(task: Task): keyof typeof signs {
   return observed === 'complete' || (observed === 'running' && !away && !isFailing(task)) ? 'good' : 'waiting'
 }
 
-async function list(session: Session, options: { readonly service?: string; readonly node?: string }): Promise<ExitCode> {
+async function list(session: CliSession, options: { readonly service?: string; readonly node?: string }): Promise<ExitCode> {
   const cluster = await session.cluster()
   const filter = {
     ...(options.service === undefined ? {} : { service: (await cluster.services.get(options.service, session.call)).id }),
@@ -94,7 +96,7 @@ async function list(session: Session, options: { readonly service?: string; read
   return exitCodes.done
 }
 
-async function explainTask(session: Session, ref: string): Promise<ExitCode> {
+async function explainTask(session: CliSession, ref: string): Promise<ExitCode> {
   const response = await (await session.cluster()).tasks.why(ref, session.call)
   if (response.stale === true) session.output.printStale()
   session.output.value(response, explanationLines(response, session.deps.clock.wallMs()), response.text)
@@ -122,12 +124,12 @@ function explanationLines({ task, text, placement, history }: Why, nowMs: number
   return lines
 }
 
-async function inspect(session: Session, ref: string): Promise<ExitCode> {
+async function inspect(session: CliSession, ref: string): Promise<ExitCode> {
   session.output.json(await (await session.cluster()).tasks.get(ref, session.call))
   return exitCodes.done
 }
 
-async function logs(session: Session, ref: string, flags: LogFlags): Promise<ExitCode> {
+async function logs(session: CliSession, ref: string, flags: LogFlags): Promise<ExitCode> {
   const options = logOptions(session, flags)
   const { tasks } = await clusterForLogs(session)
   return printLogs(session, flags, tasks.logs(ref, options), (id) => id)

@@ -2,15 +2,15 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { commandText } from '../../../../base/text/command-text.js'
-import { memory } from '../../../../base/text/size-text.js'
+import { formatMemory } from '../../../../base/text/size-text.js'
 import { type StackMode, stackModes } from '../../../../model/stacks/stack-mode.js'
 import type { StackDiff } from '../../../../protocol/contract/stacks.js'
-import { differences } from '../../service-spec/differences.js'
-import type { Session } from '../../session.js'
+import { settingDifferences } from '../../service-spec/differences.js'
+import type { CliSession } from '../../session.js'
 
 /** Returns whether to go on. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if there is no terminal to ask on */
 export async function confirm(
-  { deps, output }: Session,
+  { deps, output }: CliSession,
   diff: StackDiff,
   { yes = false }: { readonly yes?: boolean },
 ): Promise<boolean> {
@@ -29,7 +29,7 @@ export async function confirm(
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for an answer that names no mode */
-export async function promptForMode({ deps }: Session): Promise<StackMode> {
+export async function promptForMode({ deps }: CliSession): Promise<StackMode> {
   deps.stderr.write('Which mode, compose or swarm? [swarm] ')
   const answer = new TextDecoder()
     .decode(await deps.readStdin({ line: true, keepsOpen: true }))
@@ -46,7 +46,7 @@ export function definitionLines(diff: StackDiff): readonly string[] {
     ...diff.builds.map(({ service, context }) => `+ image of ${service}, built from ${context}`),
     ...diff.files.flatMap(({ path, services, action, sizeBytes = 0, count }) =>
       action === 'send'
-        ? `+ send ${path} to ${services.join(', ')}: ${count} ${count === 1 ? 'file' : 'files'}, ${memory(sizeBytes)}`
+        ? `+ send ${path} to ${services.join(', ')}: ${count} ${count === 1 ? 'file' : 'files'}, ${formatMemory(sizeBytes)}`
         : [],
     ),
     ...diff.definitions.map(({ kind, action, name, subnet }) =>
@@ -61,7 +61,7 @@ function changeLines(diff: StackDiff): readonly string[] {
     ...diff.create.map(({ name, task }) => `+ ${name}: ${task.image ?? commandText(task.command ?? [])}`),
     ...diff.update.flatMap(({ current, spec }) => [
       `~ ${spec.name}`,
-      ...differences(current.spec, spec).map(({ text }) => `    ${text}`),
+      ...settingDifferences(current.spec, spec).map(({ text }) => `    ${text}`),
     ]),
     ...diff.remove.map(({ name }) => `- ${name}`),
   ]

@@ -6,7 +6,7 @@ import type { LongCall } from '../../../../protocol/contract/waiting.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { reachedText } from '../../print/progress.js'
 import { addressLines, failureWith, outcomeValues } from '../../print/service-outcomes.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { confirm, promptForMode } from './stack-confirm.js'
 import { type FileFlags, readInMode, readStackFiles } from './stack-files.js'
 import type { PlanFlags } from './stack-plan.js'
@@ -21,11 +21,11 @@ export interface DeployFlags extends FileFlags, PlanFlags {
   readonly ifVersion?: number
 }
 
-export async function deploy(session: Session, name: string | undefined, flags: DeployFlags): Promise<ExitCode> {
+export async function deploy(session: CliSession, name: string | undefined, flags: DeployFlags): Promise<ExitCode> {
   return await deployStack(session, await readStackFiles(session, name, flags), flags)
 }
 
-export async function deployStack(session: Session, loaded: Stack, flags: DeployFlags): Promise<ExitCode> {
+export async function deployStack(session: CliSession, loaded: Stack, flags: DeployFlags): Promise<ExitCode> {
   const { prune, build, ifVersion, detach, isConfirming } = flags
   const { stacks } = await session.cluster()
   let { mode } = flags
@@ -64,7 +64,7 @@ function isDeclined(error: unknown): boolean {
 
 /** Runs a deploy or a rollback with its progress, and prints the result. */
 export async function showDeploy(
-  session: Session,
+  session: CliSession,
   run: (call: LongCall<StackEvent>) => Promise<DeployResult>,
 ): Promise<ExitCode> {
   let partial: DeployResult | undefined
@@ -84,7 +84,7 @@ export async function showDeploy(
   }
 }
 
-function printResult({ output }: Session, result: DeployResult): void {
+function printResult({ output }: CliSession, result: DeployResult): void {
   const { stack, converged, services, ended } = result
   const lines = [
     ...doneLines(result),

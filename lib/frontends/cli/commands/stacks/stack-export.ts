@@ -12,8 +12,8 @@ import type { ExportInput, ExportNote, LocalPath, PayloadOrigin } from '../../..
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { readLocalFiles } from '../../local-files.js'
 import { finderOf, repeatedSecrets } from '../../repeated-secrets.js'
-import type { Session } from '../../session.js'
-import { dialectOptionsOf, type FileFlags, printDiagnostics, supplyOf } from './stack-files.js'
+import type { CliSession } from '../../session.js'
+import { dialectOptionsOf, type FileFlags, printDiagnostics, stackInputsOfFlags } from './stack-files.js'
 import { servicesOf } from './stack-services.js'
 
 interface ExportFlags extends FileFlags {
@@ -25,7 +25,7 @@ interface Source {
   print(notes: readonly ExportNote[]): void
 }
 
-export async function printExport(session: Session, name: string | undefined, flags: ExportFlags): Promise<ExitCode> {
+export async function printExport(session: CliSession, name: string | undefined, flags: ExportFlags): Promise<ExitCode> {
   const { exportStack, printManifests } = await import('../../../kubernetes/index.js')
   const isRunning = name !== undefined && (flags.composeFile ?? flags.envFile ?? flags.profile) === undefined
   const source = isRunning ? await fromCluster(session, name) : await fromFiles(session, name, flags)
@@ -41,9 +41,9 @@ export async function printExport(session: Session, name: string | undefined, fl
   return exitCodes.done
 }
 
-async function fromFiles(session: Session, name: string | undefined, flags: FileFlags): Promise<Source> {
+async function fromFiles(session: CliSession, name: string | undefined, flags: FileFlags): Promise<Source> {
   const { surveyStack } = await import('../../../../features/stacks/compose/survey.js')
-  const survey = await surveyStack(supplyOf(session, name, flags), dialectOptionsOf(flags))
+  const survey = await surveyStack(stackInputsOfFlags(session, name, flags), dialectOptionsOf(flags))
   const { stack, configs, exposed } = survey
   const displayPath = (path: string): string => `./${relative(session.deps.cwd, path)}`.replace(/^\.\/(?=\.\.)|\/$/, '')
   const sent = new Set(survey.paths.flatMap(({ path, target, send }) => (target === undefined || send === false ? [] : path)))
@@ -83,7 +83,7 @@ function internalOf(networks: readonly Pick<StackNetwork, 'name' | 'engine'>[]):
   return networks.flatMap(({ name, engine }) => (engine?.internal ? name : []))
 }
 
-async function fromCluster(session: Session, stack: string): Promise<Source> {
+async function fromCluster(session: CliSession, stack: string): Promise<Source> {
   const cluster = await session.cluster()
   const { items } = await servicesOf(session, cluster, stack)
   for (const { name, stopped } of items) if (stopped) session.output.warn(`${name} is stopped, but Kubernetes will run it`)

@@ -2,16 +2,16 @@
 import { existsSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import type { DialectOptions } from '../../../../features/stacks/compose/choose-reading.js'
+import type { DialectOptions } from '../../../../features/stacks/compose/choose-dialect.js'
 import type { FindDeployed } from '../../../../features/stacks/compose/deployed.js'
-import type { Supply } from '../../../../features/stacks/compose/load-from.js'
+import type { StackInputs } from '../../../../features/stacks/compose/load-from.js'
 import type { SourceMap } from '../../../../features/stacks/compose/source/source-tree.js'
 import type { Stack, StackOutline } from '../../../../model/stacks/loaded-stack.js'
 import { type StackMode, stackModes } from '../../../../model/stacks/stack-mode.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import { gathered } from '../../flags.js'
+import { collectValues } from '../../flags.js'
 import { fileReader } from '../../read-file.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 
 export interface FileFlags extends DialectOptions {
   readonly composeFile?: readonly string[] | undefined
@@ -24,9 +24,11 @@ export interface FileFlags extends DialectOptions {
 export function addFileOptions(command: Command, file: 'required' | 'found'): Command {
   const description = `Compose file${file === 'found' ? ' (default compose.yaml)' : ''}, - for stdin; may be repeated: later files extend and override earlier ones`
   return command
-    .addOption(new Option('-c, --compose-file <file>', description).argParser(gathered).makeOptionMandatory(file === 'required'))
-    .option('--env-file <file>', 'file of variables for the Compose file, overriding .env; may be repeated', gathered)
-    .option('--profile <name>', 'enable a Compose profile; may be repeated', gathered)
+    .addOption(
+      new Option('-c, --compose-file <file>', description).argParser(collectValues).makeOptionMandatory(file === 'required'),
+    )
+    .option('--env-file <file>', 'file of variables for the Compose file, overriding .env; may be repeated', collectValues)
+    .option('--profile <name>', 'enable a Compose profile; may be repeated', collectValues)
     .option('--project-directory <dir>', 'directory for relative paths and .env (default: that of the first file)')
     .addOption(readingOption())
 }
@@ -44,22 +46,22 @@ export function readingOption(): Option {
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK
  */
 export async function readStackFiles(
-  session: Session,
+  session: CliSession,
   name: string | undefined,
   flags: FileFlags,
   enable = flags.service,
 ): Promise<Stack> {
   const { loadProject } = await import('../../../../features/stacks/compose/load-project.js')
-  const supply = { ...supplyOf(session, name, flags), ...clusterSupply(session), enable }
-  const stack = await loadProject(supply, dialectOptionsOf(flags), findDeployed(session))
+  const inputs = { ...stackInputsOfFlags(session, name, flags), ...clusterSupply(session), enable }
+  const stack = await loadProject(inputs, dialectOptionsOf(flags), findDeployed(session))
   printDiagnostics(session, stack)
   return stack
 }
 
 /** The stack for a mode that was chosen after its files were read. Prints the notes that are new. */
-export async function readInMode(session: Session, loaded: Stack, mode: StackMode | undefined): Promise<Stack> {
-  const { settled } = await import('../../../../features/stacks/compose/load-project.js')
-  const stack = await settled(loaded, mode, findDeployed(session))
+export async function readInMode(session: CliSession, loaded: Stack, mode: StackMode | undefined): Promise<Stack> {
+  const { stackForMode } = await import('../../../../features/stacks/compose/load-project.js')
+  const stack = await stackForMode(loaded, mode, findDeployed(session))
   const printed = new Set([...loaded.warnings, ...loaded.notHonoured].map(({ path, why }) => path + why))
   const unsaid = (notes: Stack['warnings']) => notes.filter(({ path, why }) => !printed.has(path + why))
   printDiagnostics(session, { ...stack, warnings: unsaid(stack.warnings), notHonoured: unsaid(stack.notHonoured) })
@@ -67,7 +69,7 @@ export async function readInMode(session: Session, loaded: Stack, mode: StackMod
 }
 
 /** `skein stack config`: prints the merged file, or in JSON the specs. Contacts no cluster. */
-export async function printConfig(session: Session, name: string | undefined, flags: FileFlags): Promise<ExitCode> {
+export async function printConfig(session: CliSession, name: string | undefined, flags: FileFlags): Promise<ExitCode> {
   const { printStack } = await import('../../../../features/stacks/compose/print-stack.js')
   const { outline: stack, parsed } = await outlineFiles(session, name, flags)
   const { output } = session
@@ -83,14 +85,14 @@ export async function printConfig(session: Session, name: string | undefined, fl
 }
 
 /** Reads a stack as if it were new, and prints its notes. */
-export async function outlineFiles(session: Session, name: string | undefined, flags: FileFlags) {
+export async function outlineFiles(session: CliSession, name: string | undefined, flags: FileFlags) {
   const { outlineProject } = await import('../../../../features/stacks/compose/load.js')
-  const chosen = await outlineProject(supplyOf(session, name, flags), dialectOptionsOf(flags))
+  const chosen = await outlineProject(stackInputsOfFlags(session, name, flags), dialectOptionsOf(flags))
   printDiagnostics(session, chosen.outline)
   return chosen
 }
 
-export function supplyOf(session: Session, stack: string | undefined, flags: FileFlags): Supply {
+export function stackInputsOfFlags(session: CliSession, stack: string | undefined, flags: FileFlags): StackInputs {
   const { composeFile, envFile, profile, projectDirectory, isCompose = false } = flags
   const { cwd, env: shell } = session.deps
   return {
@@ -106,7 +108,7 @@ export function supplyOf(session: Session, stack: string | undefined, flags: Fil
 }
 
 /** Connects only when it is asked. */
-export function clusterSupply(session: Session): Pick<Supply, 'nodes' | 'services'> {
+export function clusterSupply(session: CliSession): Pick<StackInputs, 'nodes' | 'services'> {
   return {
     nodes: async () => (await (await session.cluster()).nodes.list(session.call)).items,
     services: async () => (await (await session.cluster()).services.list({}, session.call)).items,
@@ -118,7 +120,7 @@ export function dialectOptionsOf({ mode, reading, isCompose }: FileFlags): Diale
 }
 
 /** Connects only when it is asked. */
-export function findDeployed(session: Session): FindDeployed {
+export function findDeployed(session: CliSession): FindDeployed {
   return async (stack, named) => {
     const { deployedIn } = await import('../../../../features/stacks/compose/deployed.js')
     return await deployedIn(await session.cluster(), session.call)(stack, named)
@@ -131,7 +133,7 @@ function filesIn(flag: string, cwd: string): readonly string[] {
 }
 
 /** Prints the notes, sorted by file and line. */
-export function printDiagnostics({ output, deps }: Session, { file: first, notHonoured, warnings }: StackOutline): void {
+export function printDiagnostics({ output, deps }: CliSession, { file: first, notHonoured, warnings }: StackOutline): void {
   const notes = [...notHonoured, ...warnings].map((note) => ({ ...note, file: note.file ?? first }))
   const files = [first, ...new Set(notes.map(({ file }) => file))]
   notes.sort((a, b) => files.indexOf(a.file) - files.indexOf(b.file) || a.line - b.line)

@@ -4,9 +4,9 @@ import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import type { StackRelease } from '../../../../protocol/contract/releases.js'
 import type { DeployResult, StackEvent } from '../../../../protocol/contract/stacks.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import { age, type Column, type Tone } from '../../print/print.js'
+import { age, type Column, type TextTone } from '../../print/print.js'
 import { changeLines } from '../../print/rollback-report.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { shortImage } from '../services/task.js'
 import { showDeploy } from './stack-deploy.js'
 import { printPlan } from './stack-plan.js'
@@ -18,11 +18,11 @@ const outcomeTones = {
   interrupted: 'bad',
   superseded: 'waiting',
   'under-way': 'waiting',
-} as const satisfies Record<StackRelease['outcome'], Tone>
+} as const satisfies Record<StackRelease['outcome'], TextTone>
 const toneSigns = { good: '✔', bad: '✖', waiting: '○' } as const
 const actionSigns = { create: '+', update: '~', remove: '-' } as const
 
-export async function history(session: Session, stack: string): Promise<ExitCode> {
+export async function printStackHistory(session: CliSession, stack: string): Promise<ExitCode> {
   const releases = await (await session.cluster()).stacks.history(stack, session.call)
   const nowMs = session.deps.clock.wallMs()
   const columns: readonly Column<StackRelease>[] = [
@@ -53,7 +53,7 @@ function changesText({ changes, services, rollbackTo, isFound, reason }: StackRe
 }
 
 export async function followStack(
-  session: Session,
+  session: CliSession,
   stack: string,
   { release }: { readonly release?: number },
 ): Promise<ExitCode> {
@@ -70,7 +70,7 @@ interface RollbackFlags {
   readonly start?: boolean
 }
 
-export async function rollBackStack(session: Session, stack: string, flags: RollbackFlags): Promise<ExitCode> {
+export async function rollBackStack(session: CliSession, stack: string, flags: RollbackFlags): Promise<ExitCode> {
   const { to, start, ifVersion, detach } = flags
   const { stacks, services } = await session.cluster()
   if (flags.plan)

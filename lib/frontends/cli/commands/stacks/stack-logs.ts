@@ -5,7 +5,7 @@ import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { StackLogLine } from '../../../../protocol/contract/insight/stack-logs.js'
 import type { ExitCode } from '../../exit-codes.js'
 import { count } from '../../flags.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { clusterForLogs, printLogs, sinceOf } from '../services/logs.js'
 
 export interface StackLogFlags {
@@ -29,7 +29,7 @@ export function addStackLogOptions(command: Command): Command {
 
 /** Prints the logs until Ctrl-C, and then resolves with `exitCodes.interrupted`. @param services Empty for all. */
 export function followStackLogs(
-  session: Session,
+  session: CliSession,
   stack: string,
   services: readonly string[],
   { since }: { readonly since?: Date | undefined } = {},
@@ -39,7 +39,7 @@ export function followStackLogs(
 
 /** As in Compose, both streams go to stdout, so that `| grep` sees all lines. */
 export async function printStackLogs(
-  session: Session,
+  session: CliSession,
   stack: string,
   services: readonly string[],
   { tail, ...flags }: StackLogFlags,

@@ -3,7 +3,7 @@
 import type { StackMove } from '../../../../protocol/contract/data/stack-moves.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { TransferProgress } from '../../print/transfer-progress.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { printRetainedCopies } from '../data/volume-transfers.js'
 
 interface Flags {
@@ -12,7 +12,11 @@ interface Flags {
   readonly detach?: boolean
 }
 
-export async function moveStack(session: Session, name: string, { to, force = false, detach = false }: Flags): Promise<ExitCode> {
+export async function moveStack(
+  session: CliSession,
+  name: string,
+  { to, force = false, detach = false }: Flags,
+): Promise<ExitCode> {
   const { stacks, volumes } = await session.cluster()
   const run = async (): Promise<StackMove> => {
     using progress = new TransferProgress(session)

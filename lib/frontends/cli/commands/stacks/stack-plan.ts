@@ -3,8 +3,8 @@ import type { StackMode } from '../../../../model/stacks/stack-mode.js'
 import type { PlanOptions, StackPlan } from '../../../../protocol/contract/stacks.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../../print/plan-text.js'
-import { differences } from '../../service-spec/differences.js'
-import type { Session } from '../../session.js'
+import { settingDifferences } from '../../service-spec/differences.js'
+import type { CliSession } from '../../session.js'
 import { definitionLines } from './stack-confirm.js'
 import { type FileFlags, readStackFiles } from './stack-files.js'
 import { stackProgressOptions } from './stack-progress.js'
@@ -22,7 +22,7 @@ export interface PlanFlags {
 }
 
 export async function planStack(
-  session: Session,
+  session: CliSession,
   name: string | undefined,
   flags: FileFlags & PlanFlags & { readonly exitCode?: boolean },
 ): Promise<ExitCode> {
@@ -45,13 +45,13 @@ export async function planStack(
   return printPlan(session, plan, flags)
 }
 
-export function printPlan(session: Session, plan: StackPlan, flags: { readonly exitCode?: boolean }): ExitCode {
+export function printPlan(session: CliSession, plan: StackPlan, flags: { readonly exitCode?: boolean }): ExitCode {
   const { stack, version, rollbackTo, services: plans } = plan
   const built = plan.builds.map(({ service }) => service)
   const unchanged = plan.unchanged.map((service) => service.name).filter((each) => !built.includes(each))
   const builtChanges = built.map((name) => {
     const update = plan.update.find(({ spec }) => spec.name === name)
-    return { name, changes: update === undefined ? [] : differences(update.current.spec, update.spec) }
+    return { name, changes: update === undefined ? [] : settingDifferences(update.current.spec, update.spec) }
   })
   const definitions = definitionLines(plan)
   const lines = [

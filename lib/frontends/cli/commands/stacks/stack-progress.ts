@@ -4,7 +4,7 @@ import type { DeployResult, StackEvent } from '../../../../protocol/contract/sta
 import type { LongCall } from '../../../../protocol/contract/waiting.js'
 import { progressOptions } from '../../print/progress.js'
 import { transferView } from '../../print/transfer-view.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 
 /** The lists of a deploy's result, each with the line that is printed for a name in it. */
 const steps = {
@@ -29,7 +29,7 @@ export function doneLines(result: DeployResult): readonly string[] {
 }
 
 /** @param onFailed Receives what a failed deploy has done. */
-export function stackProgressOptions(session: Session, onFailed?: (result: DeployResult) => void): LongCall<StackEvent> {
+export function stackProgressOptions(session: CliSession, onFailed?: (result: DeployResult) => void): LongCall<StackEvent> {
   const { output } = session
   const call = progressOptions(session)
   const showTransfer = transferView(session)

@@ -2,10 +2,10 @@
 import type { RemoveStackOptions } from '../../../../protocol/contract/stacks.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { reachedText } from '../../print/progress.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { stackProgressOptions } from './stack-progress.js'
 
-export async function removeStacks(session: Session, named: readonly string[], o: RemoveStackOptions): Promise<ExitCode> {
+export async function removeStacks(session: CliSession, named: readonly string[], o: RemoveStackOptions): Promise<ExitCode> {
   const { stacks } = await session.cluster()
   const confirm: RemoveStackOptions['confirm'] = async (doomed) => {
     if (doomed.volumes.length > 0) await nameVolumes(session, doomed.volumes)
@@ -31,7 +31,7 @@ export async function removeStacks(session: Session, named: readonly string[], o
   return exitCodes.done
 }
 
-async function nameVolumes(session: Session, volumes: readonly string[]): Promise<void> {
+async function nameVolumes(session: CliSession, volumes: readonly string[]): Promise<void> {
   const cluster = await session.cluster()
   const [{ cluster: id }, { items }] = await Promise.all([
     cluster.clusterStatus(session.call),

@@ -3,13 +3,13 @@ import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import type { Cluster } from '../../../../protocol/contract/cluster.js'
 import type { List } from '../../../../protocol/contract/objects.js'
 import type { Service } from '../../../../protocol/contract/service-state.js'
-import type { Session } from '../../session.js'
-import { compare } from '../services/task.js'
+import type { CliSession } from '../../session.js'
+import { compareCodeUnits } from '../services/task.js'
 
 /** The services of a running stack. `stacks.get` would also list secrets, which a worker's key may not. */
-export async function servicesOf(session: Session, cluster: Cluster, stack: string): Promise<List<Service>> {
+export async function servicesOf(session: CliSession, cluster: Cluster, stack: string): Promise<List<Service>> {
   const found = await cluster.services.list({ labels: { [stackLabel]: stack } }, session.call)
-  if (found.items.length > 0) return { ...found, items: [...found.items].sort((a, b) => compare(a.name, b.name)) }
+  if (found.items.length > 0) return { ...found, items: [...found.items].sort((a, b) => compareCodeUnits(a.name, b.name)) }
   const message = `no stack "${stack}"; skein stack ls lists all stacks`
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'stack', ref: stack })
 }

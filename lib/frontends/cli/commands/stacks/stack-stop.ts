@@ -5,8 +5,8 @@ import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { progressOptions } from '../../print/progress.js'
 import { failureWith } from '../../print/service-outcomes.js'
-import type { Session } from '../../session.js'
-import type { WaitOptions } from '../services/service-wait.js'
+import type { CliSession } from '../../session.js'
+import type { WaitFlags } from '../services/service-wait.js'
 
 /** Each subcommand with its help, and with what is printed for a service that it has changed, and for one that it has not. */
 export const stopCommands = {
@@ -21,7 +21,7 @@ export function addStackStopCommands(stack: Command, withSession: WithSession): 
     addSharedOptions(stack.command(`${subcommand} <stack> [service...]`).description(stopCommands[subcommand].help))
       .option('-d, --detach', 'exit after the last change instead of waiting for completion')
       .action(
-        withSession((session, name: string, services: readonly string[], flags: WaitOptions) =>
+        withSession((session, name: string, services: readonly string[], flags: WaitFlags) =>
           changeServices(session, subcommand, name, services, flags),
         ),
       )
@@ -29,11 +29,11 @@ export function addStackStopCommands(stack: Command, withSession: WithSession): 
 
 /** @param services Empty for all services of the stack. */
 export async function changeServices(
-  session: Session,
+  session: CliSession,
   subcommand: StopCommand,
   stack: string,
   services: readonly string[],
-  { detach = false }: WaitOptions = {},
+  { detach = false }: WaitFlags = {},
 ): Promise<ExitCode> {
   const { stacks } = await session.cluster()
   const call = progressOptions(session)

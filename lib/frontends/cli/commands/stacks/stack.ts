@@ -3,16 +3,16 @@ import { stackModes } from '../../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import { count, gathered, planVersion } from '../../flags.js'
+import { collectValues, count, planVersion } from '../../flags.js'
 import { planExitCodeHelp } from '../../print/plan-text.js'
 import type { Column } from '../../print/print.js'
-import type { Session } from '../../session.js'
+import type { CliSession } from '../../session.js'
 import { serviceColumns } from '../services/service.js'
 import { inSlotOrder, taskColumns } from '../services/task.js'
 import { type DeployFlags, deploy } from './stack-deploy.js'
 import { printExport } from './stack-export.js'
 import { addFileOptions, printConfig } from './stack-files.js'
-import { followStack, history, rollBackStack } from './stack-history.js'
+import { followStack, printStackHistory, rollBackStack } from './stack-history.js'
 import { addStackLogOptions, printStackLogs } from './stack-logs.js'
 import { moveStack } from './stack-move.js'
 import { planStack } from './stack-plan.js'
@@ -43,7 +43,7 @@ export function addStackCommands(program: Command, withSession: WithSession): vo
     .action(withSession(printConfig))
   addFileOptions(add('plan [stack]', 'show what a deploy would start, stop and move (dry run)'), 'found')
     .addOption(modeOption())
-    .option('--service <name>', 'plan a deploy with --service; may be repeated', gathered)
+    .option('--service <name>', 'plan a deploy with --service; may be repeated', collectValues)
     .option('--prune', 'plan a deploy with --prune')
     .addOption(pullOption())
     .option('--routed', 'plan a deploy with --routed')
@@ -55,7 +55,9 @@ export function addStackCommands(program: Command, withSession: WithSession): vo
     .requiredOption('--kubernetes', 'export in Kubernetes format')
     .option('--registry <prefix>', 'registry that you will push built images to, such as ghcr.io/team')
     .action(withSession(printExport))
-  add('history <stack>', 'list the releases of a stack: who deployed what, when, and the result').action(withSession(history))
+  add('history <stack>', 'list the releases of a stack: who deployed what, when, and the result').action(
+    withSession(printStackHistory),
+  )
   add('follow <stack>', 'wait for a release started by any client, with the same exit codes as skein stack deploy')
     .option('--release <number>', 'a release from skein stack history (default: the newest)', count)
     .action(withSession(followStack))
@@ -98,7 +100,7 @@ function addDeployOptions(command: Command): Command {
     .option('--prune', 'remove services that are no longer in the Compose files, once the others are running')
     .option('--routed', "route the stack's new networks, so that each container's address works on every node (preview)")
     .option('--share-volumes', 'let a new service write the volume of a service that is no longer in the Compose files')
-    .option('--service <name>', 'deploy only this service and its dependencies; may be repeated', gathered)
+    .option('--service <name>', 'deploy only this service and its dependencies; may be repeated', collectValues)
     .addOption(startOption())
     .addOption(pullOption())
     .option('--no-build', 'use existing images instead of building them')
@@ -139,7 +141,7 @@ function runningText({ services, running, desired, stopped }: StackRow): string 
   return `○ ${running}/${desired}, ${stopped === services ? '' : `${stopped} `}stopped`
 }
 
-export async function listStacks(session: Session): Promise<ExitCode> {
+export async function listStacks(session: CliSession): Promise<ExitCode> {
   const all = await (await session.cluster()).stacks.list(session.call)
   const items = all.items.map((stack) => {
     const stopped = stack.services.filter((service) => service.stopped).length
@@ -149,12 +151,12 @@ export async function listStacks(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function services(session: Session, stack: string): Promise<ExitCode> {
+async function services(session: CliSession, stack: string): Promise<ExitCode> {
   session.output.list(await servicesOf(session, await session.cluster(), stack), serviceColumns, ({ id }) => id)
   return exitCodes.done
 }
 
-async function ps(session: Session, stack: string): Promise<ExitCode> {
+async function ps(session: CliSession, stack: string): Promise<ExitCode> {
   const cluster = await session.cluster()
   const found = await servicesOf(session, cluster, stack)
   const items: Task[] = []
@@ -174,7 +176,7 @@ async function ps(session: Session, stack: string): Promise<ExitCode> {
 }
 
 function remove(
-  session: Session,
+  session: CliSession,
   named: readonly string[],
   { detach = false, volumes }: { readonly detach?: boolean; readonly volumes?: boolean },
 ): Promise<ExitCode> {

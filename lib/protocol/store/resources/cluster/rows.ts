@@ -50,7 +50,7 @@ export const cluster = defineResource({
       code: 1,
       key: string,
       form: clusterForm,
-      // A restore founds a new cluster with these settings: see `features/backup/founded-tables`.
+      // A restore founds a new cluster with these settings: see `features/backup/restored-tables`.
       backup: { save: settingsOf, restore: () => undefined },
       isWatched: true,
       events: describeCluster,

@@ -1,7 +1,7 @@
 /** Every quota of a namespace is one row here. `default` has none. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { memory } from '../../../../base/text/size-text.js'
+import { formatMemory } from '../../../../base/text/size-text.js'
 import type { Quota, QuotaName, QuotaUse } from '../../../../model/tenants/quota.js'
 import type { View } from '../../view.js'
 import { volumeBytesIn } from '../disk/queries.js'
@@ -160,7 +160,7 @@ export function inUnit(name: keyof Demand, amount: number): number {
 }
 
 export function amountText(name: QuotaName, amount: number): string {
-  return quotas[name].unit === 'bytes' ? memory(amount) : String(amount)
+  return quotas[name].unit === 'bytes' ? formatMemory(amount) : String(amount)
 }
 
 function sum<T>(items: Iterable<T>, amountOf: (item: T) => number): number {

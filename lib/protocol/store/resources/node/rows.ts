@@ -46,7 +46,7 @@ export const nodes = defineResource({
       code: 2,
       key: string,
       form: nodeForm,
-      // A restore makes placeholders from these records: see `features/backup/founded-tables`.
+      // A restore makes placeholders from these records: see `features/backup/restored-tables`.
       backup: { save: operatorFieldsOf, restore: () => undefined },
       isWatched: true,
       events: describeNode,

@@ -1,7 +1,7 @@
 /** Bounds what skein's builds leave in the engine. Its list lies in the peer's directory, so it outlasts a restart. */
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { limited } from '../../../../base/async/limited.js'
+import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { type Engine, ignoring } from '../engine.js'
 import { namesOf } from '../images/image-marks.js'
 import { hasContainerdStore, inspectImage } from '../images/image-requests.js'
@@ -11,7 +11,7 @@ const fileName = 'builds.json'
 
 export class BuildCache {
   readonly #dir: () => string | undefined
-  readonly #serially = limited(1)
+  readonly #serially = limitConcurrency(1)
   #generations: readonly Generation[] | undefined
 
   constructor(dir: () => string | undefined) {

@@ -2,7 +2,7 @@
  * Docker counts a volume as unused unless a container mounts it, and a stopped service has no container. So each of its volumes
  * gets one that is never started, which keeps `docker volume prune` away.
  */
-import { limited } from '../../../../base/async/limited.js'
+import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { type Engine, ignoring } from '../engine.js'
 import { label } from '../labels.js'
 import { findVolume } from '../volume-mounts.js'
@@ -13,7 +13,7 @@ export class Holders {
   readonly #node: string
   readonly #wanted: Set<string>
   readonly #held = new Set<string>()
-  readonly #serially = limited(1)
+  readonly #serially = limitConcurrency(1)
 
   /** @param wanted The tasks whose containers the driver's sweep leaves alone. */
   constructor(engine: Engine, node: string, wanted: Set<string>) {

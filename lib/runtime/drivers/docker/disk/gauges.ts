@@ -1,6 +1,6 @@
 /** The two things of which a disk can run out. The guard has the same rules for both. */
 import { statfs } from 'node:fs/promises'
-import { limited } from '../../../../base/async/limited.js'
+import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { isPath } from '../../../../model/data/volume.js'
 import type { Engine } from '../engine.js'
 import { diskSpaceAt } from './reserve.js'
@@ -31,7 +31,7 @@ export function byteGauge(engine: Engine, signal: AbortSignal): Gauge {
   return {
     diskSpaceAt,
     measure(trees, containers) {
-      const limit = limited(walksAtOnceMax)
+      const limit = limitConcurrency(walksAtOnceMax)
       let byEngine: Promise<Sizes> | undefined
       const ofTree = async (tree: Tree): Promise<Sizes> => {
         if (isPath(tree.source) || (await canWalk(tree))) return await limit(() => sizeOfTree(tree, signal))
@@ -52,7 +52,7 @@ export function inodeGauge(signal: AbortSignal): Gauge {
       return disk?.files ? { freeBytes: disk.ffree * inodeBytes, totalBytes: disk.files * inodeBytes } : undefined
     },
     measure(trees, containers) {
-      const limit = limited(walksAtOnceMax)
+      const limit = limitConcurrency(walksAtOnceMax)
       const layers = containers.flatMap(({ container, layerDir }) => (layerDir ? { source: container, path: layerDir } : []))
       const unit = { flag: '--inodes', bytes: inodeBytes }
       return merged([...trees, ...layers].map((tree) => limit(() => sizeOfTree(tree, signal, unit))))

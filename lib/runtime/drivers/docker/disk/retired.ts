@@ -2,7 +2,7 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { limited } from '../../../../base/async/limited.js'
+import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import type { Engine } from '../engine.js'
 import { removeVolume } from '../volume-mounts.js'
 import type { GuardDeps } from './guard.js'
@@ -21,7 +21,7 @@ const listFile = 'retired-volumes'
 
 export class RetiredVolumes {
   readonly #deps: RetiredDeps
-  readonly #serially = limited(1)
+  readonly #serially = limitConcurrency(1)
   /** In the order of their deletion. No task gets any of them again, so an outdated list does no harm. */
   #names: readonly string[] | undefined
   #loop: Promise<void> | undefined

@@ -4,7 +4,7 @@ import { Resolver } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { anySignal } from '../../../../base/async/any-signal.js'
-import { limited } from '../../../../base/async/limited.js'
+import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { messageOf } from '../../../../base/errors.js'
 import { driverProblemOf, legacyDriverText } from '../../../../model/legacy-text/host.js'
 import { type HostProblem, hostProblem, uncheckedHost } from '../../../../model/nodes/host-problem.js'
@@ -30,7 +30,7 @@ export class HostCheck {
   /** Names the firewall and the rule to add, while that firewall blocks containers. */
   blocker: string | undefined
   readonly #deps: HostDeps
-  readonly #serially = limited(1)
+  readonly #serially = limitConcurrency(1)
   readonly #closing = new AbortController()
   /** The rules that were last probed. */
   #rules = ''

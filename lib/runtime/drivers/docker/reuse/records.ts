@@ -2,7 +2,7 @@
 
 import { mkdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { limited } from '../../../../base/async/limited.js'
+import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { writeFileAtomic } from '../../../../base/storage/atomic-file.js'
 import { array, boolean, natural, number, object, oneOf, optional, read, record, string } from '../../../../base/wire/decode.js'
 import type { GenericIds } from '../../../../model/nodes/generic.js'
@@ -64,7 +64,7 @@ const storedRecords = array(
 
 export class RecordFile {
   readonly #path: string
-  readonly #serially = limited(1)
+  readonly #serially = limitConcurrency(1)
   #written = '[]'
 
   /** @param dir The driver's directory. */

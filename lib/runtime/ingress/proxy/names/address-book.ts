@@ -1,5 +1,5 @@
 /** Hands out the virtual addresses of one bridge. Pure. */
-import { hashText, mix } from '../../../../base/hash.js'
+import { hashText, mixBits } from '../../../../base/hash.js'
 import { formatIPv4, type Subnet } from '../../../../model/traffic/subnet.js'
 
 /** An owner is a service's name or a task's id. The search starts at its hash, so a recreated service usually keeps its address. */
@@ -31,7 +31,7 @@ export class AddressBook {
   addressOf(owner: string): string | undefined {
     const known = this.#addresses.get(owner)
     if (known !== undefined || this.#owners.size >= this.#count) return known
-    for (let position = mix(hashText(owner)); ; position++) {
+    for (let position = mixBits(hashText(owner)); ; position++) {
       const address = formatIPv4(this.#first + (position % this.#count))
       if (this.#owners.has(address)) continue
       this.#owners.set(address, owner)

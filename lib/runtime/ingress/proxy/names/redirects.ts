@@ -5,7 +5,7 @@
 import type { Socket as UdpSocket } from 'node:dgram'
 import type { AddressInfo, Server } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
-import { hashText, mix } from '../../../../base/hash.js'
+import { hashText, mixBits } from '../../../../base/hash.js'
 import { dnsAddressOf, listenerPorts, type NetworkBridge } from '../../../drivers/container-names.js'
 import { isTaken } from '../../bind.js'
 import type { Sockets } from '../sockets.js'
@@ -71,7 +71,7 @@ export class Redirects {
 
   /** A port follows from its match, because the kernel keeps sending a UDP flow to the same port after the proxy has restarted. */
   async #listen(match: Match): Promise<void> {
-    const start = mix(hashText(keyOf(match)))
+    const start = mixBits(hashText(keyOf(match)))
     for (let step = 0; ; step++) {
       const port = listenerPorts.from + ((start + step) % listenerPorts.count)
       const claim = { protocol: match.protocol, address: dnsAddressOf(this.#bridge), port }

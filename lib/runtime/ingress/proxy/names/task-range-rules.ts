@@ -1,5 +1,5 @@
 /** Which range a node uses for the addresses of tasks, which tasks get one, and which clients may use them. Pure. */
-import { hashText, mix } from '../../../../base/hash.js'
+import { hashText, mixBits } from '../../../../base/hash.js'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { overlaps, parseSubnet } from '../../../../model/traffic/subnet.js'
 import { taskAddressesMax } from '../../../../model/traffic/task-addresses.js'
@@ -14,7 +14,7 @@ const tenantShares = { each: taskAddressesMax / 4, all: (taskAddressesMax * 3) /
  * takes its own range. The range is much larger than `taskAddressesMax`, so a task nearly always gets the address of its hash.
  */
 export function taskRangeOf(node: string): NetworkBridge {
-  const [hash, size] = [mix(hashText(node)), 2 ** 17]
+  const [hash, size] = [mixBits(hashText(node)), 2 ** 17]
   // The last /8 holds the broadcast address.
   const first = 240 * 2 ** 24 + (hash % (15 * 128)) * size
   return { network: '', device: `skein-${hash.toString(16).padStart(8, '0')}`, subnet: { first, size } }

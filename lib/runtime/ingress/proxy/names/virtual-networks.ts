@@ -1,6 +1,6 @@
 /** Names for containers: keeps a virtual network on each bridge that a container of this node uses, and the range for tasks. */
 
-import { limited } from '../../../../base/async/limited.js'
+import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { messageOf } from '../../../../base/errors.js'
 import type { ProxyResponse } from '../../../../protocol/contract/peers/proxy.js'
 import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../../drivers/container-names.js'
@@ -31,7 +31,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   readonly #range: TaskRange
   /** By device. */
   readonly #networks = new Map<string, VirtualNetwork>()
-  readonly #serially = limited(1)
+  readonly #serially = limitConcurrency(1)
   readonly #repairs = setInterval(() => this.#inBackground(() => this.#repair()), repairMs).unref()
   #due: NodeJS.Timeout | undefined
   /** The rules belong to the next proxy. */

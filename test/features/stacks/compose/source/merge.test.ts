@@ -3,7 +3,7 @@ import t from 'tap'
 import { emptyDiagnostics } from '../../../../../lib/features/stacks/compose/diagnostics.js'
 import { mergeStacks as mergeIn, withoutResets } from '../../../../../lib/features/stacks/compose/source/merge.js'
 import { parseSource } from '../../../../../lib/features/stacks/compose/source/source.js'
-import type { Source, SourceMap } from '../../../../../lib/features/stacks/compose/source/source-tree.js'
+import type { SourceMap, SourceNode } from '../../../../../lib/features/stacks/compose/source/source-tree.js'
 
 function sourceOf(text: string): SourceMap {
   const diagnostics = emptyDiagnostics()
@@ -13,7 +13,7 @@ function sourceOf(text: string): SourceMap {
 }
 
 /** Converts a source to plain values without line numbers. */
-function plain(source: Source): unknown {
+function plain(source: SourceNode): unknown {
   if (source.kind === 'scalar') return source.value
   if (source.kind === 'list') return source.items.map(plain)
   return Object.fromEntries(source.entries.map(({ key, value }) => [key, plain(value)]))

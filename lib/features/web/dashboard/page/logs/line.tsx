@@ -4,7 +4,7 @@ import { type Field, isInline, type JsonLine, jsonLine, levelText } from '../../
 import { markOf, toneOfLevel } from '../../log-view.js'
 import type { LogRow } from '../../protocol.js'
 import { hueOfTask } from '../../summary.js'
-import { day, timeOfDay } from '../format.js'
+import { formatDay, timeOfDay } from '../format.js'
 import type { LogSearch } from './reader.js'
 
 /** What all rows of one search share. */
@@ -31,7 +31,7 @@ export function Line(props: { row: LogRow; check: LineLook; isTrace: boolean; is
               href={check.hrefOf({ task: check.search.task ?? '', at, line: markOf(row) })}
               title="Show the lines around this one"
             >
-              {day(atMs) !== day() && `${day(atMs)} `}
+              {formatDay(atMs) !== formatDay() && `${formatDay(atMs)} `}
               {timeOfDay(atMs) + at.slice(-5, -1)}
             </a>{' '}
             <b style={{ '--hue': String(hueOfTask(name)) }} title={`${stream} of ${task} on ${node}`}>

@@ -14,7 +14,7 @@ export function Lines(props: { reader: LogReader; check: LineLook; redraw: () =>
   const box = useRef<HTMLDivElement>(null)
   /** Where the reader's row stands in the box, and the last scroll position that is accounted for. */
   const location = useRef<{ row?: LogRow | undefined; offset: number; top: number }>({ offset: 0, top: 0 })
-  const { rows, earlierMs, laterMs } = reader.stretch
+  const { rows, earlierMs, laterMs } = reader.logWindow
   const elements = () => [...box.current!.querySelectorAll<HTMLElement>('.line')]
   const at = indexOf(rows, reader.reading)
   const from = Math.max(0, Math.min(at - drawnRows / 2, rows.length - drawnRows))
@@ -87,7 +87,7 @@ export function Lines(props: { reader: LogReader; check: LineLook; redraw: () =>
   )
 }
 
-function coverageOf({ stretch: { rows, earlierMs, laterMs }, notices }: LogReader): string {
+function coverageOf({ logWindow: { rows, earlierMs, laterMs }, notices }: LogReader): string {
   const count = `${rows.length.toLocaleString('en')} ${rows.length === 1 ? 'line' : 'lines'}`
   const more = [earlierMs !== undefined && 'earlier', laterMs !== undefined && 'later'].filter(Boolean).join(' and ')
   if (more) return `${count} loaded. Scroll for ${more} ones.`

@@ -3,8 +3,8 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 import { lastLinesOf } from '../../log-view.js'
 import type { LogRow, ServiceRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'
+import { useDashboard } from '../dashboard-state.js'
 import { Fault, Panel, Title } from '../parts.js'
-import { useSite } from '../site.js'
 import type { LineLook } from './line.js'
 import { Lines } from './lines.js'
 import { LogReader, type LogSearch, readPage, timeFaults } from './reader.js'
@@ -20,7 +20,7 @@ export function LogPage({ query, ...subject }: Subject & { query: string }) {
   const { kind, name, services } = subject
   const log = useLog(subject, query)
   const { search } = log.check
-  const ofService = useSite().tasks.filter(({ service }) => kind === 'logs' && service === services[0]?.id)
+  const ofService = useDashboard().tasks.filter(({ service }) => kind === 'logs' && service === services[0]?.id)
   const slots = ofService.map(({ slot }) => String(slot)).slice(0, 200)
   const tasks = new Set([...slots, ...(search.task ? [search.task.replace(/\..*/, ''), search.task] : [])])
   const stack = kind === 'logs' && services[0]?.stack

@@ -1,8 +1,8 @@
 /** Loads the pages of one search as the reader scrolls, and follows its end. */
-import { markOf, type Stretch, trimmed, withNewRows } from '../../log-view.js'
+import { type LogWindow, markOf, trimLogWindow, withNewRows } from '../../log-view.js'
 import type { LogBatch, LogRow } from '../../protocol.js'
 import { queryOf } from '../address.js'
-import { NotAdmitted, readStream } from '../connection.js'
+import { readStream, UnauthorizedError } from '../connection.js'
 
 /** A search, as a page's address holds it. Times are in ISO 8601. */
 export interface LogSearch {
@@ -10,7 +10,7 @@ export interface LogSearch {
   readonly stream?: string
   /** A slot such as `2`, or one attempt in it such as `2.7`. */
   readonly task?: string
-  /** A key of `periods`. */
+  /** A key of `logPeriods`. */
   readonly last?: string
   readonly since?: string
   readonly until?: string
@@ -19,7 +19,7 @@ export interface LogSearch {
   readonly line?: string
 }
 
-export const periods = new Map([
+export const logPeriods = new Map([
   ['5m', { label: 'Last 5 minutes', ms: 300_000 }],
   ['1h', { label: 'Last hour', ms: 3_600_000 }],
   ['1d', { label: 'Last day', ms: 86_400_000 }],
@@ -41,12 +41,12 @@ export function timeFaults({ last, since, until, at }: LogSearch): string[] {
   const faults = Object.entries({ since, until, at })
     .filter(([, time]) => time && Number.isNaN(Date.parse(time)))
     .map(([name]) => `“${name}” in the address is ignored: expected a time such as 2026-01-31T12:00Z`)
-  if (!last || last === 'between' || periods.has(last)) return faults
-  return [...faults, `“last” in the address is ignored: expected one of ${[...periods.keys()].join(', ')}`]
+  if (!last || last === 'between' || logPeriods.has(last)) return faults
+  return [...faults, `“last” in the address is ignored: expected one of ${[...logPeriods.keys()].join(', ')}`]
 }
 
 export class LogReader {
-  stretch: Stretch
+  logWindow: LogWindow
   /** The row that stays in its place on the screen. Without one, the view keeps to the end. */
   reading: LogRow | undefined
   /** The row that the address points at. */
@@ -65,10 +65,10 @@ export class LogReader {
   constructor(services: readonly string[], search: LogSearch, changed: () => void) {
     const { grep, stream, task, last = '' } = search
     const refs = services.map((id) => (task ? `${id}.${encodeURIComponent(task)}` : id))
-    const period = periods.get(last)
+    const period = logPeriods.get(last)
     const filter = { grep, stream, since: period ? Date.now() - period.ms : msOf(search.since), until: msOf(search.until) }
     const atMs = msOf(search.at)
-    this.stretch = { rows: [], laterMs: atMs }
+    this.logWindow = { rows: [], laterMs: atMs }
     this.#pathOf = (query) => `logs/${refs.join()}${queryOf({ ...filter, ...query })}`
     this.#search = search
     this.#changed = changed
@@ -91,14 +91,14 @@ export class LogReader {
 
   /** Loads the next page on that side, if there is one. */
   load(side: Side): void {
-    const edgeMs = this.stretch[`${side}Ms`]
+    const edgeMs = this.logWindow[`${side}Ms`]
     if (edgeMs === undefined || this.loading.has(side)) return
     void this.#request(side, side === 'later' ? { since: edgeMs, forward: 1, follow: 1 } : { until: edgeMs }, (page, nextMs) => {
-      const { stretch } = this
+      const { logWindow } = this
       // The lines beside this page were dropped while it was on its way.
-      if (stretch[`${side}Ms`] !== edgeMs) return this.#cancel(side)
-      const rows = stretch.rows.filter(({ atMs }) => (side === 'later' ? atMs < edgeMs : atMs > edgeMs))
-      this.stretch = { ...stretch, rows: side === 'later' ? [...rows, ...page] : [...page, ...rows], [`${side}Ms`]: nextMs }
+      if (logWindow[`${side}Ms`] !== edgeMs) return this.#cancel(side)
+      const rows = logWindow.rows.filter(({ atMs }) => (side === 'later' ? atMs < edgeMs : atMs > edgeMs))
+      this.logWindow = { ...logWindow, rows: side === 'later' ? [...rows, ...page] : [...page, ...rows], [`${side}Ms`]: nextMs }
     })
   }
 
@@ -108,7 +108,7 @@ export class LogReader {
     if (this.isLive) return void this.#changed()
     void this.#request('later', { follow: 1 }, (rows, earlierMs) => {
       this.#cancel('earlier')
-      this.stretch = { rows, earlierMs }
+      this.logWindow = { rows, earlierMs }
       this.notices = []
     })
   }
@@ -135,7 +135,7 @@ export class LogReader {
     const atMs = msOf(this.#search.at)
     if (atMs === undefined || this.isReady) return void this.toEnd()
     void this.#request('earlier', { until: atMs }, (rows, earlierMs) => {
-      this.stretch = { rows, earlierMs, laterMs: atMs + 1 }
+      this.logWindow = { rows, earlierMs, laterMs: atMs + 1 }
       this.target = rows.find((row) => row.atMs === atMs && markOf(row) === this.#search.line)
       // Without an earlier line, a row with only the time holds the place.
       this.reading = this.target ?? rows.at(-1) ?? { atMs, task: '', node: '', stream: 'stdout', text: '' }
@@ -167,7 +167,7 @@ export class LogReader {
       if (this.loading.has(side)) throw new Error('the connection was closed')
       if (side === 'later') this.isLive = false
     } catch (error) {
-      if (stop.signal.aborted || error instanceof NotAdmitted) return
+      if (stop.signal.aborted || error instanceof UnauthorizedError) return
       this.fault = `Trying again: ${(error as Error).message}`
       this.#retry(side)
     }
@@ -190,13 +190,13 @@ export class LogReader {
   #add(batches: readonly LogBatch[]): void {
     const added = batches.flatMap(({ page, rows }) => (page ? [] : rows))
     this.notices = [...new Set([...this.notices, ...batches.flatMap(({ notices = [] }) => notices)])].slice(-noticesMax)
-    this.stretch = trimmed({ ...this.stretch, rows: withNewRows(this.stretch.rows, added) }, this.reading)
-    if (this.isLive && this.stretch.laterMs !== undefined) this.#cancel('later')
+    this.logWindow = trimLogWindow({ ...this.logWindow, rows: withNewRows(this.logWindow.rows, added) }, this.reading)
+    if (this.isLive && this.logWindow.laterMs !== undefined) this.#cancel('later')
   }
 
   /** Stops following. The last millisecond may be incomplete, so the next page begins with it. */
   #detach(): void {
-    if (this.isLive) this.stretch = { ...this.stretch, laterMs: this.stretch.rows.at(-1)?.atMs ?? msOf(this.#search.at) }
+    if (this.isLive) this.logWindow = { ...this.logWindow, laterMs: this.logWindow.rows.at(-1)?.atMs ?? msOf(this.#search.at) }
     this.#cancel('later')
   }
 

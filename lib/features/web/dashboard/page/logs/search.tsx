@@ -1,5 +1,5 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { type LogSearch, periods } from './reader.js'
+import { type LogSearch, logPeriods } from './reader.js'
 
 /** A search costs every node some work, so typing starts one only after this pause. */
 const typingMs = 400
@@ -41,7 +41,7 @@ export function Search(props: { search: LogSearch; tasks: readonly string[][]; o
     />
   )
   const period = draft.since || draft.until ? 'between' : draft.at ? 'around' : draft.last
-  const times = [['', 'Any time'], ...Array.from(periods, ([key, { label }]) => [key, label]), ['between', 'Between…']]
+  const times = [['', 'Any time'], ...Array.from(logPeriods, ([key, { label }]) => [key, label]), ['between', 'Between…']]
   if (draft.at) times.push(['around', `Around ${localTime(draft.at).slice(11)}`])
   return (
     <div class="row search">

@@ -2,8 +2,8 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { JobDetails, JobRow } from '../../protocol.js'
 import { queryOf } from '../address.js'
 import { ActionButton } from '../confirm.js'
+import { useDashboard } from '../dashboard-state.js'
 import { Badge, Bar, DetailList, Fault, Panel, Time } from '../parts.js'
-import { useSite } from '../site.js'
 import { useRead } from '../use-cluster.js'
 import { jobStateStyles } from './states.js'
 
@@ -11,7 +11,7 @@ import { jobStateStyles } from './states.js'
 const everyMs = 4_000
 
 export function JobButtons({ queue, job: { id, state } }: { queue: string; job: JobRow }) {
-  if (!useSite().identity.mayOperate || state === 'completed' || state === 'cancelled') return null
+  if (!useDashboard().identity.mayOperate || state === 'completed' || state === 'cancelled') return null
   return (
     <>
       {state === 'delayed' && <ActionButton name={id} action={{ verb: 'promoteJob', target: queue, id }} />}{' '}
@@ -30,7 +30,10 @@ export function Progress({ text, percent }: NonNullable<JobRow['progress']>) {
 }
 
 export function Job({ queue, id, backHref }: { queue: string; id: string; backHref: string }) {
-  const { answer, fault } = useRead('job', encodeURIComponent(queue) + queryOf({ id }), { everyMs, revision: useSite().revision })
+  const { answer, fault } = useRead('job', encodeURIComponent(queue) + queryOf({ id }), {
+    everyMs,
+    revision: useDashboard().revision,
+  })
   const heading = useRef<HTMLHeadingElement>(null)
   useLayoutEffect(() => heading.current?.focus(), [])
   const job = answer?.job

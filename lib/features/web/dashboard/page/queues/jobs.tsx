@@ -3,8 +3,8 @@ import { useRef, useState } from 'preact/hooks'
 import type { JobState, QueueRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'
 import { ActionButton } from '../confirm.js'
+import { useDashboard } from '../dashboard-state.js'
 import { Fault, Panel, Time } from '../parts.js'
-import { useSite } from '../site.js'
 import { useRead } from '../use-cluster.js'
 import { JobButtons, Progress } from './job.js'
 import { Pager } from './pager.js'
@@ -13,7 +13,7 @@ import { jobStateStyles } from './states.js'
 const everyMs = 2_000
 
 export function Jobs({ queue, state, chosen }: { queue: QueueRow; state: JobState; chosen: string | undefined }) {
-  const { identity, revision } = useSite()
+  const { identity, revision } = useDashboard()
   const [cursors, setCursors] = useState<readonly string[]>([])
   const search = useRef<HTMLInputElement>(null)
   const after = cursors.at(-1)

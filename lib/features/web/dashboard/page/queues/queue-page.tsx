@@ -1,35 +1,35 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { QueueRow, Throughput } from '../../protocol.js'
 import { hrefOf } from '../address.js'
-import { duration, formatNumber, rate } from '../format.js'
+import { useDashboard } from '../dashboard-state.js'
+import { formatNumber, formatRate, formatTimeSpan } from '../format.js'
 import { Graph } from '../graphs.js'
 import { Badge, DetailList, Panel, Title } from '../parts.js'
 import { Problems } from '../problems.js'
-import { useSite } from '../site.js'
 import { Job } from './job.js'
 import { Jobs } from './jobs.js'
 import { Schedules } from './schedules.js'
-import { jobStateStyles, states } from './states.js'
+import { displayedJobStates, jobStateStyles } from './states.js'
 
 const stepMs = 1_000
 /** The graphs span at least this time, so that their axes show two full minutes. */
 const spanMsMin = 120_000
 const pointsMax = 3_600
 const graphs = [
-  { name: 'added', label: 'Added', text: rate },
-  { name: 'completed', label: 'Completed', text: rate },
-  { name: 'failed', label: 'Failed attempts', text: rate },
+  { name: 'added', label: 'Added', text: formatRate },
+  { name: 'completed', label: 'Completed', text: formatRate },
+  { name: 'failed', label: 'Failed attempts', text: formatRate },
 ] as const
 
 export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) {
-  const { mayReadJobs } = useSite().identity
+  const { mayReadJobs } = useDashboard().identity
   const { id, name, counts, workers, oldestWaitingMs } = queue
   const fields = new URLSearchParams(query)
   // Chosen once, so that the list does not switch while somebody reads it.
-  const [firstState] = useState((['dead', ...states] as const).find((each) => counts[each] > 0) ?? 'waiting')
-  const state = states.find((each) => each === fields.get('state')) ?? firstState
+  const [firstState] = useState((['dead', ...displayedJobStates] as const).find((each) => counts[each] > 0) ?? 'waiting')
+  const state = displayedJobStates.find((each) => each === fields.get('state')) ?? firstState
   const job = fields.get('job') || undefined
-  const backlog = counts.waiting > 0 && `the oldest job has waited ${duration(oldestWaitingMs)}`
+  const backlog = counts.waiting > 0 && `the oldest job has waited ${formatTimeSpan(oldestWaitingMs)}`
   return (
     <>
       <div class="panel stack">
@@ -47,7 +47,7 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
       <Problems about={[id]} here={id} />
       <Rates throughput={queue.throughput} />
       <nav class="figures states" aria-label="Job states">
-        {states.map((each) => (
+        {displayedJobStates.map((each) => (
           <a
             key={each}
             class={`panel ${counts[each] > 0 ? jobStateStyles[each].tone : 'off'}`}
@@ -75,7 +75,7 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
 }
 
 function Rates({ throughput }: { throughput: Throughput | undefined }) {
-  const { isOld } = useSite()
+  const { isOld } = useDashboard()
   const latest = useRef(throughput)
   latest.current = isOld ? undefined : throughput
   const sample = () => ({ atMs: Date.now(), ...latest.current })

@@ -1,6 +1,6 @@
 import type { QueueRow } from '../../protocol.js'
 import { hrefOf } from '../address.js'
-import { duration, formatNumber, rate } from '../format.js'
+import { formatNumber, formatRate, formatTimeSpan } from '../format.js'
 import { Badge, colourOf, Panel, useFirst } from '../parts.js'
 
 const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined | false>> = {
@@ -9,8 +9,8 @@ const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined |
   Blocked: ({ counts }) => formatNumber(counts.blocked),
   Active: ({ counts }) => formatNumber(counts.active),
   Dead: ({ counts }) => formatNumber(counts.dead),
-  Throughput: ({ throughput }) => throughput && rate(throughput.completed),
-  'Longest wait': ({ counts, oldestWaitingMs }) => counts.waiting > 0 && duration(oldestWaitingMs),
+  Throughput: ({ throughput }) => throughput && formatRate(throughput.completed),
+  'Longest wait': ({ counts, oldestWaitingMs }) => counts.waiting > 0 && formatTimeSpan(oldestWaitingMs),
   Workers: ({ workers }) => workers?.toString(),
 }
 

@@ -2,8 +2,8 @@
 import { useState } from 'preact/hooks'
 import type { QueueRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'
+import { useDashboard } from '../dashboard-state.js'
 import { Badge, Fault, Panel, Time } from '../parts.js'
-import { useSite } from '../site.js'
 import { useRead } from '../use-cluster.js'
 import { Pager } from './pager.js'
 
@@ -12,7 +12,7 @@ const everyMs = 4_000
 export function Schedules({ queue }: { queue: QueueRow }) {
   const [cursors, setCursors] = useState<readonly string[]>([])
   const after = cursors.at(-1)
-  const { revision } = useSite()
+  const { revision } = useDashboard()
   const { answer, fault } = useRead('schedules', encodeURIComponent(queue.id) + queryOf({ after }), { everyMs, revision })
   return (
     <Panel title="Schedules">

@@ -1,7 +1,7 @@
-import type { JobState, Tone } from '../../protocol.js'
+import type { JobState, StatusTone } from '../../protocol.js'
 
 /** In the order of the page. `time` says what a job's time means in that state. */
-export const jobStateStyles: Readonly<Record<JobState, { readonly tone: Tone; readonly time: string }>> = {
+export const jobStateStyles: Readonly<Record<JobState, { readonly tone: StatusTone; readonly time: string }>> = {
   waiting: { tone: 'busy', time: 'Due' },
   delayed: { tone: 'busy', time: 'Due' },
   blocked: { tone: 'warn', time: 'Due' },
@@ -11,4 +11,4 @@ export const jobStateStyles: Readonly<Record<JobState, { readonly tone: Tone; re
   cancelled: { tone: 'off', time: 'Cancelled' },
 }
 
-export const states = Object.keys(jobStateStyles) as readonly JobState[]
+export const displayedJobStates = Object.keys(jobStateStyles) as readonly JobState[]

@@ -1,0 +1,56 @@
+/** Runs many periodic callbacks on a few shared timers. Waking the process costs more than most callbacks do. */
+import type { Clock } from '../clock.js'
+
+/** Callbacks per timer. This many block the event loop for about a millisecond. */
+const roundMax = 64
+
+interface Round {
+  readonly callbacks: Set<(dueMs: number) => void>
+  readonly cancel: () => void
+}
+
+export class SharedIntervals {
+  readonly #clock: Clock
+  readonly #periodMs: number
+  readonly #rounds = new Set<Round>()
+
+  constructor(clock: Clock, periodMs: number) {
+    this.#clock = clock
+    this.#periodMs = periodMs
+  }
+
+  /** Calls `callback` with its due time every period, starting within one period. Returns a cancel function. */
+  add(callback: (dueMs: number) => void): () => void {
+    const round = [...this.#rounds].find(({ callbacks }) => callbacks.size < roundMax) ?? this.#begin()
+    round.callbacks.add(callback)
+    return () => {
+      if (!round.callbacks.delete(callback) || round.callbacks.size > 0) return
+      round.cancel()
+      this.#rounds.delete(round)
+    }
+  }
+
+  #begin(): Round {
+    const callbacks = new Set<(dueMs: number) => void>()
+    let dueMs = this.#clock.now() + this.#periodMs
+    const cancel = this.#clock.every(this.#periodMs, () => {
+      const wasDueMs = dueMs
+      // A callback may cancel itself or another callback.
+      for (const callback of [...callbacks]) if (callbacks.has(callback)) callback(wasDueMs)
+      dueMs = this.#clock.now() + this.#periodMs
+    })
+    const round: Round = { callbacks, cancel }
+    this.#rounds.add(round)
+    return round
+  }
+}
+
+const seconds = new WeakMap<Clock, SharedIntervals>()
+
+/** Like `clock.every`, but all checks with a period of one second share a timer. Their first call may come early. */
+export function everyShared(clock: Clock, periodMs: number, callback: () => void): () => void {
+  if (periodMs !== 1_000) return clock.every(periodMs, callback)
+  const rounds = seconds.get(clock) ?? new SharedIntervals(clock, periodMs)
+  seconds.set(clock, rounds)
+  return rounds.add(callback)
+}

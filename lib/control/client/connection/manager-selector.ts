@@ -1,0 +1,173 @@
+import { SkeinError } from '../../../base/errors.js'
+import type { Random } from '../../../base/random.js'
+import type { Link, LinkPool } from '../../../overlay/transport/index.js'
+import type { ManagerAddress } from '../../../protocol/contract/peers/session.js'
+import type { LeaderShortcut } from './leader-shortcut.js'
+import type { LinkSwitch } from './link-caller.js'
+import { knowsLeader } from './manager-status.js'
+
+const dialMs = 2_000
+
+/** An alternative manager. Its address is dialled if there is no link yet. */
+export interface OtherManager {
+  readonly address: string
+  readonly link?: Link | undefined
+}
+
+/** The managers that a caller knows, and how to reach them. */
+export interface ManagersInReach {
+  /** Returns a link to any available manager. @throws {SkeinError} ERR_SKEIN_UNREACHABLE and the handshake's rejections */
+  any(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link>
+  /** All known managers except, as far as can be determined, the peer of this link. */
+  others(than: Link): readonly OtherManager[]
+  /** Opens an additional link, which can be closed without affecting existing links. */
+  dial(address: string): Promise<Link>
+}
+
+/**
+ * Chooses the manager for a caller's requests. Switches if the current manager knows no leader and another manager does, or if the
+ * `LeaderShortcut` finds the leader faster. No switch for speed leads to a follower, so the choice cannot swing.
+ */
+export class ManagerSelector {
+  readonly #managers: ManagersInReach
+  readonly #shortcut: LeaderShortcut | undefined
+  #chosen: Link | undefined
+  #searching: Promise<boolean> | undefined
+  /** Every link that was dialled and chosen, by address. Old links stay open because streams may still use them. */
+  readonly #dialled = new Map<string, Link>()
+  /** The links that were left only for speed, each with its running check. */
+  readonly #detours = new WeakMap<Link, Promise<boolean> | undefined>()
+  readonly #observers = new Set<(move: LinkSwitch) => void>()
+
+  constructor(managers: ManagersInReach, shortcut?: LeaderShortcut) {
+    this.#managers = managers
+    this.#shortcut = shortcut
+  }
+
+  /** The link of the latest switch, while it is up. */
+  get chosen(): Link | undefined {
+    return this.#chosen?.isUp === true ? this.#chosen : undefined
+  }
+
+  /** @throws as `ManagersInReach.any` */
+  async link(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link> {
+    return this.chosen ?? (await this.#managers.any(deadlineMs, signal))
+  }
+
+  /** True if `link` now returns a better link than `than`. Concurrent callers share one search. Never rejects. */
+  better(than: Link): Promise<boolean> {
+    if ((this.chosen ?? than) !== than) return this.#detours.has(than) ? this.#hasFailed(than) : Promise.resolve(true)
+    this.#searching ??= this.#findBetter(than).finally(() => {
+      this.#searching = undefined
+    })
+    return this.#searching
+  }
+
+  onMove(observer: (move: LinkSwitch) => void): () => void {
+    this.#observers.add(observer)
+    return () => this.#observers.delete(observer)
+  }
+
+  onResponse(link: Link, tookMs: number): void {
+    if ((this.chosen ?? link) === link && this.#shortcut?.isDueAfter(tookMs)) void this.#shorten(link, this.#shortcut)
+  }
+
+  async #shorten(from: Link, shortcut: LeaderShortcut): Promise<void> {
+    const direct = await shortcut.find(from, [...this.#dialled.values()])
+    if (direct === undefined) return
+    for (const link of [from, direct]) this.#remember(link)
+    if ((this.chosen ?? from) !== from) return // a failure has decided meanwhile
+    this.#detours.set(from, undefined)
+    this.#choose(direct, { from, reason: 'speed' })
+  }
+
+  /** A balanced address may lead to several managers, so its earlier link keeps an entry of its own. */
+  #remember(link: Link): void {
+    if ([...this.#dialled.values()].includes(link)) return
+    const { dialledAt = '', identity } = link
+    this.#dialled.set(this.#dialled.get(dialledAt)?.isUp ? identity.node : dialledAt, link)
+  }
+
+  #choose(link: Link, move: LinkSwitch): void {
+    this.#chosen = link
+    this.#detours.delete(link)
+    this.#announce(move)
+  }
+
+  #announce(move: LinkSwitch): void {
+    for (const observer of [...this.#observers]) observer(move)
+  }
+
+  /** Calls that are under way on a detour end there, unless its manager fails. Not every call can be sent again. */
+  #hasFailed(detour: Link): Promise<boolean> {
+    const check = async (): Promise<boolean> => {
+      const isWell = await knowsLeader(detour)
+      if (!this.#detours.has(detour)) return false // it was chosen again
+      this.#detours.set(detour, undefined)
+      if (isWell || this.chosen === undefined) return false
+      this.#announce({ from: detour, reason: 'failure' })
+      return true
+    }
+    const checking = this.#detours.get(detour) ?? check()
+    this.#detours.set(detour, checking)
+    return checking
+  }
+
+  /** Asks all other managers in parallel, so that unreachable managers cannot use up the time. */
+  async #findBetter(than: Link): Promise<boolean> {
+    if (await knowsLeader(than)) return false
+    let isFound = false
+    const sendRequest = async ({ address, link: linked = this.#dialled.get(address) }: OtherManager): Promise<Link> => {
+      const isLinked = linked?.isUp === true
+      const link = isLinked ? linked : await this.#managers.dial(address)
+      const { node, role } = link.identity
+      const isBetter = role === 'manager' && node !== than.identity.node && (await knowsLeader(link))
+      if (isBetter && !isFound) {
+        isFound = true
+        if (!isLinked) this.#dialled.set(address, link)
+        return link
+      }
+      if (!isLinked) link.close('another manager is asked')
+      throw new SkeinError('ERR_SKEIN_NOT_LEADER', `${address} knows no leader, or another one was found`, { leader: undefined })
+    }
+    try {
+      this.#choose(await Promise.any(this.#managers.others(than).map(sendRequest)), { from: than, reason: 'failure' })
+      return true
+    } catch {
+      // No manager is better, or this process has stopped its links.
+      return false
+    }
+  }
+}
+
+export interface PeerManagers {
+  /** This peer's node id, once it has one. */
+  self(): string
+  readonly random: Random
+  /** @throws {SkeinError} ERR_SKEIN_STOPPED */
+  pool(): Pick<LinkPool, 'link' | 'dial'>
+  /** The last known managers. */
+  managers(): readonly ManagerAddress[]
+}
+
+/** The managers that a peer can reach. Existing links are preferred to dialling. */
+export function managersOf({ self, random, pool, managers }: PeerManagers): ManagersInReach {
+  const others = (): readonly ManagerAddress[] => managers().filter(({ node }) => node !== self())
+  return {
+    async any(deadlineMs, signal) {
+      for (const { node } of managers()) {
+        const link = pool().link(node)
+        if (link?.identity.role === 'manager') return link
+      }
+      const target = others()[Math.floor(random() * others().length)]
+      if (target === undefined)
+        throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'no manager is known to this worker', { address: 'none' })
+      return await pool().dial(target.address, { deadlineMs: Math.min(deadlineMs, dialMs), ...(signal && { signal }) })
+    },
+    others: (than) =>
+      others()
+        .filter(({ node }) => node !== than.identity.node)
+        .map(({ node, address }) => ({ address, link: pool().link(node) })),
+    dial: (address) => pool().dial(address, { deadlineMs: dialMs, purpose: 'bulk' }),
+  }
+}

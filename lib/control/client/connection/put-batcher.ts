@@ -1,0 +1,164 @@
+import { type Deferred, deferred } from '../../../base/async/deferred.js'
+import type { Clock } from '../../../base/clock.js'
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { queueMicrotask, realTimers } from '../../../base/timers.js'
+import { gatheredPutBytesMax, gatheredPutsMax } from '../../../protocol/contract/apps/kv.js'
+import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
+import {
+  type ControlCaller,
+  type Params,
+  type Result,
+  type StreamMethod,
+  traitsOf,
+  type UnaryMethod,
+  unknownOutcome,
+} from '../../../protocol/contract/control.js'
+import { isInconclusive } from './link-caller.js'
+
+/** Further puts travel alone, so that the link's limit on calls keeps one caller from filling the leader's queue. */
+const underWayMax = 4 * gatheredPutsMax
+/** The time between two questions whether the leader knows `kv.puts`. It may have been upgraded by then. */
+const pollEveryMs = 60_000
+
+/** The request id, the key and the value. */
+type GatheredPut = Params<'kv.puts'>['puts'][number]
+
+/** What the puts of one group have in common. */
+type SharedHead = Pick<CallHead, 'deadlineMs' | 'namespace'>
+
+interface Waiting {
+  readonly put: GatheredPut
+  readonly version: Deferred<unknown>
+}
+
+/**
+ * Sends small puts that are made at the same moment as one call, which halves their cost on both ends. A first put that left at
+ * once would cost every manager a second sync.
+ *
+ * Each put keeps its own request id, version and error, and calls keep their order.
+ */
+export class PutBatcher implements ControlCaller {
+  readonly #caller: ControlCaller
+  readonly #clock: Pick<Clock, 'now'>
+  /** Undefined while no put was made in this moment. */
+  #group: { readonly head: SharedHead; readonly puts: Waiting[] } | undefined
+  /** The unanswered puts that were sent in groups, and those that were sent alone. */
+  #underWay = 0
+  #alone = 0
+  #isKnown = false
+  #requestedMs = Number.NEGATIVE_INFINITY
+  readonly stopping?: AbortSignal
+
+  constructor(caller: ControlCaller, clock: Pick<Clock, 'now'>) {
+    this.#caller = caller
+    this.#clock = clock
+    if (caller.stopping !== undefined) this.stopping = caller.stopping
+  }
+
+  call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+    const traits = traitsOf(method)
+    const put = traits.effect === 'write' && traits.isPut ? plainPut(params as Params<'kv.put'>, head) : undefined
+    if (put !== undefined && this.#group?.head.deadlineMs === head.deadlineMs && this.#group.head.namespace === head.namespace) {
+      if (this.#mayGather) return this.#add(put) as Promise<Result<M>>
+      this.#requestIfDue(head)
+    }
+    this.#flush()
+    if (put !== undefined) {
+      this.#group = { head, puts: [] }
+      this.#flushSoon()
+      if (this.#mayGather) return this.#add(put) as Promise<Result<M>>
+    }
+    return put === undefined ? this.#caller.call(method, params, head) : (this.#sendAlone(put, head) as Promise<Result<M>>)
+  }
+
+  stream<M extends StreamMethod>(
+    method: M,
+    params: Params<M>,
+    signal: AbortSignal | undefined,
+    head?: StreamHead,
+  ): AsyncIterable<Result<M>> {
+    this.#flush()
+    return this.#caller.stream(method, params, signal, head)
+  }
+
+  get #mayGather(): boolean {
+    return this.#isKnown && this.#underWay < underWayMax
+  }
+
+  /** An empty group finds an earlier release. Later calls would overtake real puts that had to be sent again. */
+  #requestIfDue(head: CallHead): void {
+    if (this.#isKnown || this.#clock.now() < this.#requestedMs + pollEveryMs) return
+    this.#requestedMs = this.#clock.now()
+    this.#caller.call('kv.puts', { puts: [] }, head).then(
+      () => (this.#isKnown = true),
+      () => undefined, // puts go on travelling alone
+    )
+  }
+
+  #add([requestId, key, value]: GatheredPut): Promise<unknown> {
+    const version = deferred<unknown>()
+    // The caller may reuse its buffer for the next put.
+    if (this.#group?.puts.push({ put: [requestId, key, Buffer.from(value)], version }) === gatheredPutsMax) this.#flush()
+    return version.promise
+  }
+
+  /** While earlier puts await their responses, the group stays open for the other timers and requests of this event loop turn. */
+  #flushSoon(): void {
+    if (this.#underWay + this.#alone > 0) realTimers.setImmediate(() => this.#flush())
+    else queueMicrotask(() => this.#flush())
+  }
+
+  #flush(): void {
+    if (this.#group === undefined) return
+    const { puts, head } = this.#group
+    this.#group = undefined
+    if (puts.length > 1) void this.#sendTogether(puts, head)
+    else for (const { put, version } of puts) this.#sendAlone(put, head).then(version.resolve, version.reject)
+  }
+
+  /** Never rejects. */
+  async #sendTogether(puts: readonly Waiting[], shared: SharedHead): Promise<void> {
+    const endMs = this.#clock.now() + shared.deadlineMs
+    this.#underWay += puts.length
+    try {
+      const head = { ...shared, requestId: (puts[0] as Waiting).put[0] }
+      const responses = await this.#caller.call('kv.puts', { puts: puts.map(({ put }) => put) }, head)
+      puts.forEach(({ version }, at) => {
+        const response = responses[at]
+        if (typeof response === 'object') version.reject(new SkeinError(response.code, response.message, response.detail))
+        else version.resolve(response)
+      })
+    } catch (error) {
+      const rest = { ...shared, deadlineMs: Math.max(1, endMs - this.#clock.now()) }
+      for (const { put, version } of puts) this.#recover(put, error, rest).then(version.resolve, version.reject)
+    } finally {
+      this.#underWay -= puts.length
+    }
+  }
+
+  /** The outcome of one put whose group failed. */
+  async #recover(put: GatheredPut, error: unknown, head: SharedHead): Promise<unknown> {
+    if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) throw unknownOutcome('kv.put', put[0], error)
+    if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
+    // A manager of an earlier release has taken over. Its predecessor may have written the group.
+    this.#isKnown = false
+    return await this.#sendAlone(put, head).catch((later: unknown) => {
+      throw isInconclusive(later) ? unknownOutcome('kv.put', put[0], later) : later
+    })
+  }
+
+  async #sendAlone([requestId, key, value]: GatheredPut, head: SharedHead): Promise<unknown> {
+    this.#alone++
+    try {
+      return await this.#caller.call('kv.put', { key, value }, { ...head, requestId })
+    } finally {
+      this.#alone--
+    }
+  }
+}
+
+/** Undefined for a put that is large, has a condition, or can be aborted. */
+function plainPut({ key, value, ifVersion }: Params<'kv.put'>, head: CallHead): GatheredPut | undefined {
+  const isPlain = ifVersion === undefined && head.signal === undefined && head.by === undefined
+  return isPlain && key.length + value.length <= gatheredPutBytesMax ? [head.requestId, key, value] : undefined
+}

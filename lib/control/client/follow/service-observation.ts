@@ -1,0 +1,96 @@
+/** Evaluates one reading of a service against the goal `converged`. */
+
+import type { SkeinError } from '../../../base/errors.js'
+import { isUnderWay } from '../../../model/tasks/rollout.js'
+import type { ControlCaller } from '../../../protocol/contract/control.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import { isHeldBack } from './canary-wait.js'
+import type { ServiceGoal } from './goals.js'
+import { lastingRejectionOf } from './lasting-rejection.js'
+import { type ProgressCheck, progressOfService } from './progress.js'
+import { progressInPause, progressWithoutNodeless } from './progress-exceptions.js'
+import { progressInMode } from './progress-modes.js'
+import { failedRunError, failureOf, progressInRollout, supersededError } from './rollout-end.js'
+import { stoppedError } from './stop-wait.js'
+
+export interface ServiceObservation {
+  /** Only the leader sets `ignoresDraining`, before a release switches routes. */
+  readonly goal: ServiceGoal & { readonly ignoresDraining?: boolean }
+  readonly service: Service
+  readonly tasks: readonly Task[]
+  /** The caller has seen this service's rollout under way. */
+  readonly hasSeenRollout: boolean
+  /** A trial period that replaces the last wait of a rollout. */
+  readonly monitorMs: number | undefined
+}
+
+interface Evaluation {
+  readonly checked: ProgressCheck
+  readonly failure: SkeinError | undefined
+}
+
+export async function evaluateService(caller: ControlCaller, reading: ServiceObservation): Promise<Evaluation> {
+  const { goal, service, hasSeenRollout, monitorMs } = reading
+  const tasks = goal.ignoresDraining
+    ? reading.tasks.filter(({ desired, observed }) => desired !== 'shutdown' || observed !== 'running')
+    : reading.tasks
+  const { specVersion: awaited, acceptsPause, awaitsRun } = goal
+  const stopped = stoppedError(service)
+  // A job that has done its work needs no task.
+  if (stopped !== undefined && service.job?.state !== 'succeeded')
+    return { checked: progressOfService(service, tasks), failure: stopped }
+  if (awaitsRun && service.job !== undefined) return await evaluateRun(caller, service, tasks, awaited ?? service.specVersion)
+  if (acceptsPause && isHeldBack(service)) return await evaluatePause(caller, service, tasks, awaited)
+  // Without a change of its own, `converge` waits until a lost slot runs again.
+  const followsChange = (awaited !== undefined || hasSeenRollout) && !isUnderWay(service.rollout) && service.job === undefined
+  const inMode = progressInMode(service, tasks, followsChange ? progressWithoutNodeless : progressOfService)
+  const inRollout = progressInRollout(service, awaitsPort(service, inMode) ? { ...inMode, isReached: false } : inMode, monitorMs)
+  const checked = withNetworkProblem(service, inRollout)
+  const failure = await failureOf(caller, service, tasks, { awaited, exhausted: checked.exhausted })
+  return { checked, failure: failure ?? (isUnderWay(service.rollout) ? undefined : lastingRejectionOf(service, tasks)) }
+}
+
+/** Tasks that cannot reach each other may all look healthy. */
+function withNetworkProblem({ networkProblem: reason, desired, job }: Service, checked: ProgressCheck): ProgressCheck {
+  if (reason === undefined || desired === 0 || job !== undefined) return checked
+  return { ...checked, isReached: false, progress: { ...checked.progress, reason } }
+}
+
+/** The service is read before its tasks, and says nothing of its ports until one of them runs. */
+function awaitsPort({ portCheck, running, ports, spec }: Service, { onTrial }: ProgressCheck): boolean {
+  return portCheck !== undefined || ((spec.routes ?? ports) !== undefined && running === 0 && onTrial.length > 0)
+}
+
+/** The pause is reported only if it keeps a slot from running, and only once the other slots run. */
+async function evaluatePause(
+  caller: ControlCaller,
+  service: Service,
+  tasks: readonly Task[],
+  awaited?: number,
+): Promise<Evaluation> {
+  const checked = progressInMode(service, tasks, progressInPause)
+  const { isReached, exhausted } = checked
+  const hasFailed = exhausted !== undefined || (isReached && progressInPause(service, tasks).isBroken)
+  return { checked, failure: hasFailed ? await failureOf(caller, service, tasks, { awaited, exhausted }) : undefined }
+}
+
+async function evaluateRun(
+  caller: ControlCaller,
+  service: Service,
+  tasks: readonly Task[],
+  awaited: number,
+): Promise<Evaluation> {
+  const { runs = [], state: current } = service.job ?? {}
+  // The leader records a run a moment after its start, and records none below level 5.
+  const run = runs.find(({ specVersion }) => specVersion === awaited)
+  const isReplaced = runs.some(({ specVersion }) => specVersion > awaited)
+  const state = run !== undefined && run.state !== 'running' ? run.state : isReplaced ? 'stopped' : current
+  const checked = { ...progressInMode(service, tasks, progressOfService), isReached: state === 'succeeded' }
+  if (state === 'stopped') return { checked, failure: supersededError(service, awaited) }
+  if (state !== 'failed' && state !== 'timed-out') return { checked, failure: undefined }
+  return {
+    checked,
+    failure: await failedRunError(caller, service, tasks, { specVersion: awaited, why: run?.why ?? service.why }),
+  }
+}

@@ -1,0 +1,212 @@
+/** Builds the initial tables of a new cluster from the rows of a backup. Pure, except for generating ids. */
+
+import { SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import type { Random } from '../../base/random.js'
+import { releaseLevel } from '../../base/version.js'
+import { type Cluster, type ClusterSettings, defaultClusterSettings } from '../../model/cluster.js'
+import { lostBinding } from '../../model/data/rebuild.js'
+import { dataOf, isPath, marksLevel, type VolumeBinding } from '../../model/data/volume.js'
+import { unknownNode } from '../../model/legacy-text/markers.js'
+import { legacyNodeText } from '../../model/legacy-text/nodes.js'
+import type { Access, NodeCertificate } from '../../model/nodes/access.js'
+import type { Node } from '../../model/nodes/node.js'
+import type { StackRef } from '../../model/stacks/stack-node.js'
+import { applyCommand } from '../../protocol/store/apply.js'
+import type { Restoring } from '../../protocol/store/backup-rule.js'
+import type { Op } from '../../protocol/store/command.js'
+import { raisedFenceBase } from '../../protocol/store/fences.js'
+import { brokenInvariants } from '../../protocol/store/invariants.js'
+import { blobKey } from '../../protocol/store/resources/blob/rows.js'
+import { awaitRebuild } from '../../protocol/store/resources/stack/ops.js'
+import { kinds, type Row } from '../../protocol/store/rows.js'
+import { rejectionOf } from '../../protocol/store/store.js'
+import { Tables } from '../../protocol/store/tables.js'
+import type { BackupHeader } from './header.js'
+import { byRestore, completedJobs, looseOneShots } from './restore-warnings.js'
+
+/** The new cluster, and the manager that founds it. */
+export interface RestoringManager {
+  readonly cluster: string
+  readonly access: Access
+  readonly node: { readonly id: string; readonly name: string; readonly raftId: number; readonly certificate: NodeCertificate }
+  /** Seals a secret's value with the new cluster's data key. */
+  readonly sealSecret: Restoring['seal']
+  /** Milliseconds since 1970. */
+  readonly nowMs: number
+  /** Must not be guessable. */
+  readonly random: Random
+}
+
+/** What an off-site run adds to its backup of the state. */
+export interface BackupRunInfo {
+  readonly run: string
+  readonly isRehearsal: boolean
+  /** The bindings whose data the run holds, each with the name of its node. */
+  readonly volumes: readonly { readonly binding: string; readonly nodeName: string }[]
+  /** The bindings that had nothing to lose. */
+  readonly withoutData: readonly string[]
+  /** The project files that the run holds. */
+  readonly files?: readonly (StackRef & { readonly path: string })[]
+}
+
+/**
+ * Minimum gap between the old and the new cluster's log indexes: over two years at 1,000 writes a second. Clients use versions as
+ * fencing tokens, so new versions must exceed all old ones, including those written after the backup. Past 2^40, the positions
+ * that `protocol/store/watch/watch` assigns to the changes of one command would collide.
+ */
+const leastJump = 2 ** 36
+/** Upper bound on a log's append rate. The old cluster may have kept writing since the backup. */
+const entriesPerMs = 20
+
+/** Each id is sent with every list of images. The images of still earlier clusters stay on the engines. */
+const restoresMax = 16
+
+/** How far the log of the new cluster begins above the old one's. */
+export function indexJump({ created }: Pick<BackupHeader, 'created'>, nowMs: number): number {
+  const ageMs = nowMs - Date.parse(created)
+  return leastJump + (ageMs > 0 ? Math.ceil(ageMs) * entriesPerMs : 0)
+}
+
+/**
+ * Restores services, keys, secrets, configs, networks and settings with higher versions. A node with labels or a non-default
+ * availability gets a placeholder record under its name: see `model/nodes/restored-node`.
+ */
+export class RestoredTables {
+  readonly #founder: RestoringManager
+  /** Added to every version. */
+  readonly #jump: number
+  readonly #index: number
+  readonly #locatesPaths: boolean
+  readonly #tables = new Tables()
+  readonly #nodes: Node[] = []
+  #old: Cluster | undefined
+
+  constructor(head: Pick<BackupHeader, 'created' | 'index' | 'level'>, founder: RestoringManager) {
+    this.#locatesPaths = head.level >= marksLevel
+    this.#founder = founder
+    this.#jump = indexJump(head, founder.nowMs)
+    this.#index = head.index + this.#jump + 1
+  }
+
+  take(row: Row): void {
+    if (row.kind === 'cluster') this.#old = row.record
+    else if (row.kind === 'node') this.#nodes.push(...(row.record === undefined ? [] : [row.record]))
+    const { backup } = kinds[row.kind]
+    if (backup === 'dropped' || row.record === undefined) return
+    const record = backup.restore(row.record, { seal: this.#founder.sealSecret, jump: this.#jump })
+    if (record !== undefined) this.#tables.write({ ...row, record } as Row)
+  }
+
+  /** Keeps the completed jobs from running again, as a stack rollback does, and stops likely seeds. Call after the last row. */
+  skipCompletedJobs(): void {
+    for (const job of completedJobs(this.#tables)) {
+      const reverted = { specVersion: job.specVersion, isSkipped: true }
+      this.#tables.write({ kind: 'service', key: job.id, record: { ...job, reverted } })
+    }
+    const stopped = { by: byRestore, atMs: this.#founder.nowMs }
+    for (const seed of looseOneShots(this.#tables))
+      this.#tables.write({ kind: 'service', key: seed.id, record: { ...seed, stopped } })
+  }
+
+  /**
+   * Call after the last row.
+   * @param file Used in error messages.
+   * @param copies The files of blobs that the founder's directory will hold.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT when the rows are inconsistent
+   */
+  finish(file: string, copies: ReadonlySet<string> = new Set(), run?: BackupRunInfo): Tables {
+    const [tables, { cluster, nowMs: atMs }] = [this.#tables, this.#founder]
+    for (const { isRestored: _, ...blob } of tables.blobs())
+      if (copies.has(blob.file ?? ''))
+        tables.write({
+          kind: 'blob',
+          key: blobKey(blob.namespace, blob.digest),
+          record: { ...blob, holders: [this.#founder.node.id] },
+        })
+    const fenceBase = raisedFenceBase(tables.counters.fenceBase, atMs)
+    tables.write({ kind: 'counters', key: '', record: { ...tables.counters, fenceBase } })
+    for (const record of this.#locatesPaths ? [] : unlocatedPaths(tables))
+      tables.write({ kind: 'volume', key: record.name, record })
+    if (run !== undefined) loseData(tables, run)
+    if (run !== undefined) awaitRebuild(tables, run.files ?? [])
+    const others = this.#nodes.filter(({ name }) => name !== this.#founder.node.name)
+    const nodes = run === undefined ? this.#nodes : this.#nodes.filter((node) => !others.includes(node))
+    const ops = foundingOps(this.#old?.settings ?? defaultClusterSettings, nodes, this.#founder)
+    const { outcome } = applyCommand(tables, { requestId: `restore-${cluster}`, atMs, by: 'leader', ops }, this.#index)
+    if (!outcome.ok) throw rejectionOf(outcome)
+    const restoredFrom = [this.#old?.id ?? [], this.#old?.restoredFrom ?? []].flat().slice(0, restoresMax)
+    const { cacheBytes, routedPool, expect } = this.#old ?? {}
+    const settings = { ...(cacheBytes && { cacheBytes }), ...(routedPool && { routedPool }), ...(expect && { expect }) }
+    const rebuild = run && {
+      run: run.run,
+      nodes: others.map(({ name, labels, availability }) => ({ name, labels, availability })),
+      ...(run.isRehearsal && { started: [] }),
+    }
+    tables.write({
+      kind: 'cluster',
+      key: '',
+      record: { ...(tables.cluster as Cluster), restoredFrom, ...(rebuild && { rebuild }), ...settings },
+    })
+    const broken = brokenInvariants(tables)
+    if (broken.length === 0) return tables
+    const message = `${file}: the backup is inconsistent: ${broken.join('; ')}; restore an older one`
+    throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file })
+  }
+}
+
+/** Makes all data wait for its import. Copies that a machine still has are found again by their metadata. */
+function loseData(tables: Tables, { volumes, withoutData }: BackupRunInfo): void {
+  const lost = (name: string, nodeName: string): VolumeBinding => {
+    const leftBy = tables.volume(name)?.leftBy
+    return { ...lostBinding(name, nodeName), ...(leftBy && { leftBy }) }
+  }
+  for (const { id } of [...tables.dataCopies()]) tables.write({ kind: 'spare', key: id, record: undefined })
+  // The backup has named these as left out. A machine that still has one gives it to its slot again.
+  for (const { name } of [...tables.automaticVolumes()]) tables.write({ kind: 'volume', key: name, record: undefined })
+  for (const { name, node, nodeName, hasData, awaits } of [...tables.volumes()]) {
+    const isEmpty = !hasData || awaits === 'creation' || withoutData.includes(name)
+    if (node !== undefined) tables.write({ kind: 'volume', key: name, record: isEmpty ? undefined : lost(name, nodeName) })
+  }
+  // Data may have been bound or moved between its copy and the backup of the state.
+  for (const { binding, nodeName } of volumes) tables.write({ kind: 'volume', key: binding, record: lost(binding, nodeName) })
+}
+
+/**
+ * Below level 5 only a slot's tasks show where its directories are, and a backup has no tasks. Without a binding the slot would
+ * start on the first node that joins, with an empty directory.
+ */
+function unlocatedPaths(tables: Tables): readonly VolumeBinding[] {
+  return [...tables.services()].flatMap(({ id, specVersion }) => {
+    const spec = tables.spec(id, specVersion)
+    return [...tables.slotsOfService(id)]
+      .flatMap(({ slot }) => (spec === undefined ? [] : dataOf(spec, id, slot)))
+      .filter(({ name, binds }) => binds && isPath(name))
+      .map(({ name }) => ({ name, node: unknownNode, nodeName: unknownNode, hasData: true }))
+  })
+}
+
+function foundingOps(
+  settings: ClusterSettings,
+  nodes: readonly Node[],
+  { cluster, access, node, random }: RestoringManager,
+): readonly Op[] {
+  const { certificate, ...own } = node
+  const before = nodes.find(({ name }) => name === node.name)
+  const { labels = {}, availability = 'active' } = before ?? {}
+  return [
+    { op: 'cluster.found', id: cluster, access, settings },
+    { op: 'cluster.level', level: releaseLevel },
+    { op: 'node.create', role: 'manager', ...own, address: '', labels, availability },
+    { op: 'node.certify', id: node.id, ...certificate },
+    ...nodes.filter((each) => each !== before).flatMap((each) => waitingNode(each, makeId(random))),
+  ]
+}
+
+/** The placeholder is an ephemeral worker that is down, so the next node with the same name replaces it. */
+function waitingNode({ name, labels, availability }: Node, id: string): readonly Op[] {
+  return [
+    { op: 'node.create', id, name, role: 'worker', raftId: undefined, availability, labels, address: '', isEphemeral: true },
+    { op: 'node.status', id, state: 'down', message: legacyNodeText.restored },
+  ]
+}

@@ -1,0 +1,213 @@
+/** The workers that follow the leader, and which of them to wake. */
+
+import { keyIn } from '../../../model/apps/lease.js'
+import { workerOf } from '../../../model/apps/queue.js'
+import type { WorkerNotice } from '../../../protocol/contract/apps/queues.js'
+import type { Params } from '../../../protocol/contract/control.js'
+import { nextFor, startable } from '../../../protocol/store/resources/queue/queries.js'
+import type { QueueView } from '../../../protocol/store/resources/queue/tables.js'
+import type { Store } from '../../../protocol/store/store.js'
+import { WakeFeed } from './feed.js'
+import { type EarlyTakeDeps, JobPrefetcher, type NextExchange, wakeTimeoutMs } from './job-prefetcher.js'
+import { revocationsFor } from './present.js'
+
+export interface QueueFollowerDeps extends EarlyTakeDeps {
+  readonly store: Pick<Store, 'view' | 'submit' | 'time'>
+}
+
+interface Follower {
+  readonly lease: string
+  readonly wasBlocked: boolean
+  readonly feed: WakeFeed
+  /** The slots that its last exchange left empty. 0 once it was woken. */
+  free: number
+  /** Jobs count as given to it until this time. */
+  woken: { readonly jobs: number; readonly untilMs: number } | undefined
+  /** It has to make an exchange, even if the tables show no job that can start. */
+  mustExchange: boolean
+  /** The exchange that arrived last. */
+  latest?: WorkerExchange
+  /** Undefined while an exchange is under way. */
+  next: NextExchange | undefined
+  /** It was too slow for an early take, and gets none until this time. */
+  slowUntilMs: number
+}
+
+/** An exchange on its way through the leader. */
+export interface WorkerExchange {
+  /** See `JobPrefetcher.collect`. */
+  readonly early: Promise<boolean> | undefined
+  /** The exchange was applied, and left `free` of the worker's slots empty. */
+  done(free: number, nextTurn: string | undefined): void
+}
+
+/** A withdrawal costs a commit, so a distant worker must not cause one for every job. */
+const slowForMs = 60_000
+
+export class ConnectedWorkers {
+  readonly prefetcher: JobPrefetcher
+  readonly #deps: QueueFollowerDeps
+  readonly #changed: (queue: string) => void
+  /** By the queue's key, then by worker. The worker that has been idle longest comes first. */
+  readonly #byQueue = new Map<string, Map<string, Follower>>()
+
+  /** @param changed Called when `wake` may have something new to do. */
+  constructor(deps: QueueFollowerDeps, changed: (queue: string) => void) {
+    this.#deps = deps
+    this.#changed = changed
+    this.prefetcher = new JobPrefetcher(deps)
+  }
+
+  stop(): void {
+    this.prefetcher.stop()
+    this.#byQueue.clear()
+  }
+
+  /** A worker that changes its lease has several sessions for a while. */
+  workersOf(queue: string): number {
+    return new Set([...(this.#byQueue.get(queue)?.keys() ?? [])].map(workerOf)).size
+  }
+
+  hasBlockedWorker(queue: string): boolean {
+    return this.#of(queue).some(({ wasBlocked }) => wasBlocked)
+  }
+
+  feeds(): readonly WakeFeed[] {
+    return [...this.#byQueue.keys()].flatMap((queue) => this.#of(queue).map(({ feed }) => feed))
+  }
+
+  /** Sends a notice to the workers of a lease. */
+  notify(queue: string, lease: string | undefined): void {
+    for (const follower of this.#of(queue)) if (follower.lease === lease) follower.feed.poke()
+  }
+
+  /** Each item has all that the worker must know. So a mark also makes up for an item that was lost. */
+  follow(queue: string, request: Params<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
+    const [{ lease, worker, concurrency: free, wasBlocked = false }, feed] = [request, new WakeFeed()]
+    // The previous leader may have taken jobs for it, and died before the worker heard of them.
+    const mustExchange = this.#queues.countHeldBy(lease) > 0
+    const follower: Follower = { lease, wasBlocked, feed, free, woken: undefined, mustExchange, next: undefined, slowUntilMs: 0 }
+    const workers = this.#byQueue.get(queue) ?? new Map<string, Follower>()
+    const earlier = workers.get(worker)
+    earlier?.feed.end()
+    follower.mustExchange ||= earlier?.mustExchange === true
+    this.#byQueue.set(queue, workers.set(worker, follower))
+    feed.poke()
+    const notice = () => this.#noticeFor(queue, follower)
+    return feed.read(signal, notice, () => {
+      if (follower.next !== undefined) void this.prefetcher.withdraw(follower.next)
+      if (workers.get(worker) !== follower) return
+      workers.delete(worker)
+      if (workers.size === 0) this.#byQueue.delete(queue)
+      this.#changed(queue)
+    })
+  }
+
+  /** @param isRepeated The store knows the request, so the worker may be past the turn that it names next. */
+  arrived(worker: string, nextExchange: NextExchange, isRepeated: boolean): WorkerExchange {
+    const [queue, early] = [keyIn(nextExchange.namespace, nextExchange.queue), this.prefetcher.collect(nextExchange)]
+    const exchange: WorkerExchange = {
+      early,
+      done: (free, nextTurn) => {
+        const workers = this.#byQueue.get(queue)
+        const follower = workers?.get(worker)
+        if (workers === undefined || follower === undefined) return
+        follower.free = free
+        follower.woken = undefined
+        if (follower.latest === exchange) {
+          follower.mustExchange = false
+          follower.next = nextTurn === undefined || free === 0 ? undefined : { ...nextExchange, turn: nextTurn }
+        }
+        workers.delete(worker)
+        workers.set(worker, follower)
+        this.#changed(queue)
+      },
+    }
+    const follower = this.#byQueue.get(queue)?.get(worker)
+    if (follower !== undefined && (early !== undefined || !isRepeated || follower.next?.turn === nextExchange.turn)) {
+      follower.latest = exchange
+      follower.next = undefined
+    }
+    return exchange
+  }
+
+  /**
+   * A job without a delay or a group was proposed. If none waits, a worker is woken now: its exchange follows the job in the log, so
+   * the two commits overlap.
+   */
+  proposed(queue: string): void {
+    const index = this.#queues.index(queue)
+    if (index.count('waiting') === 0) this.#wakeAhead(queue, index.count('active') === 0)
+  }
+
+  /** Wakes as many idle workers as the jobs need. Returns when to check again. */
+  wake(queue: string, nowMs: number): number {
+    let jobs = startable(this.#queues, queue, nowMs)
+    const workers = jobs === 0 ? [] : this.#of(queue)
+    for (const { woken } of workers) if (woken !== undefined && woken.untilMs > nowMs) jobs -= woken.jobs
+    for (const follower of workers) {
+      const { free, lease } = follower
+      const job = free === 0 ? undefined : nextFor(this.#queues, queue, lease)
+      if (job === undefined) continue
+      if (jobs <= 0) return nowMs + wakeTimeoutMs
+      // Taking a lost job rules out its late success, so that is left to a worker that responds.
+      if (job.tries.lostTurn === undefined) this.#takeEarly(queue, follower, nowMs)
+      this.#wakeUp(follower, Math.min(jobs, free), nowMs)
+      jobs -= free
+    }
+    return Number.POSITIVE_INFINITY
+  }
+
+  get #queues(): QueueView {
+    return this.#deps.store.view().queues
+  }
+
+  #of(queue: string): readonly Follower[] {
+    return [...(this.#byQueue.get(queue)?.values() ?? [])]
+  }
+
+  /** @param isAtRest On a busy queue, workers are about to ask anyway. Only an early take is then worth a notice. */
+  #wakeAhead(queue: string, isAtRest: boolean): void {
+    const [workers, nowMs] = [this.#of(queue), this.#deps.store.time.now()]
+    if (this.#queues.record(queue)?.isPaused) return
+    if (workers.some(({ woken }) => woken !== undefined && woken.jobs > 0 && woken.untilMs > nowMs)) return
+    const follower = workers.find(({ free }) => free > 0)
+    if (follower === undefined) return
+    const isTaken = this.#takeEarly(queue, follower, nowMs)
+    if (!isTaken && !isAtRest) return
+    follower.mustExchange = true
+    this.#wakeUp(follower, isTaken ? follower.free : 1, nowMs)
+  }
+
+  #wakeUp(follower: Follower, jobs: number, nowMs: number): void {
+    follower.woken = { jobs, untilMs: nowMs + wakeTimeoutMs }
+    follower.free = 0
+    follower.feed.poke()
+  }
+
+  #takeEarly(queue: string, follower: Follower, nowMs: number): boolean {
+    if (follower.next === undefined || follower.slowUntilMs > nowMs) return false
+    const isTaken = this.prefetcher.begin(follower.next, follower.free, {
+      committed: () => {
+        follower.woken = undefined
+        this.#changed(queue)
+      },
+      withdrawn: () => {
+        follower.slowUntilMs = this.#deps.store.time.now() + slowForMs
+        this.#wakeAhead(queue, true)
+      },
+    })
+    follower.mustExchange ||= isTaken
+    return isTaken
+  }
+
+  #noticeFor(queue: string, { lease, mustExchange }: Follower): WorkerNotice {
+    const [queues, nowMs] = [this.#queues, this.#deps.store.time.now()]
+    const next = startable(queues, queue, nowMs) > 0 ? nextFor(queues, queue, lease) : undefined
+    const [isReady, leaseMs] = [mustExchange || next !== undefined, next?.tries.leaseMsMin]
+    const revoked = revocationsFor(lease, queues.index(queue).revoked)
+    if (leaseMs !== undefined && leaseMs > (this.#deps.store.view().leases.lease(lease)?.ttlMs ?? leaseMs))
+      return { isReady, revoked, leaseMs }
+    return revoked.length === 0 ? isReady : { isReady, revoked }
+  }
+}

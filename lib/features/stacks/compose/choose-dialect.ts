@@ -1,0 +1,77 @@
+/** Chooses whose rules read a stack's files, and the stack's name. An upgrade must not change a deployed stack. Pure. */
+
+import { SkeinError } from '../../../base/errors.js'
+import type { StackMode, StackReading } from '../../../model/stacks/stack-mode.js'
+
+export interface DialectOptions {
+  readonly mode?: StackMode | undefined
+  /** Overrides what the stack remembers. */
+  readonly reading?: StackMode | undefined
+  /** The command is `skein compose`. */
+  readonly isCompose?: boolean | undefined
+}
+
+/** What the files say in one reading. */
+export interface DialectCandidate {
+  readonly name: string
+  readonly mode?: StackMode | undefined
+}
+
+export interface DeployedDialect extends StackReading {
+  /** The stack has only its history. */
+  readonly isDown: boolean
+}
+
+export interface DialectChoice {
+  readonly name: string
+  readonly reading: StackMode
+  /** The mode of the deploy, unless its option or the running services decide. */
+  readonly mode: StackMode | undefined
+  /** What the stack remembers of Compose's reading. */
+  readonly project: string
+}
+
+/**
+ * @param deployed The stacks that have the names of the candidates.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if the files may mean either of two stacks
+ */
+export function chooseReading(
+  files: Readonly<Record<StackMode, DialectCandidate>>,
+  deployed: ReadonlyMap<string, DeployedDialect>,
+  dialectOptions: DialectOptions,
+): DialectChoice {
+  const { swarm, compose } = files
+  const [earlier, later] = [deployed.get(swarm.name), deployed.get(compose.name)]
+  const written = dialectOptions.isCompose ? compose.mode : swarm.mode
+  const isInMode = (dialectOptions.mode ?? written) === 'compose'
+  const isWished =
+    dialectOptions.reading === undefined ? dialectOptions.isCompose || isInMode : dialectOptions.reading === 'compose'
+  const follows = isWished || (dialectOptions.reading === undefined && (earlier?.project ?? later?.project) !== undefined)
+  // A stack that Compose's rules have named is another project, unless they give it this name.
+  const keepsName =
+    earlier !== undefined && (earlier.project === undefined || earlier.project.toLowerCase() === compose.name.toLowerCase())
+  if (keepsName && swarm.name !== compose.name && later?.project !== undefined) {
+    const hint = dialectOptions.isCompose ? 'choose one with -p' : 'name the one that you mean'
+    const message = `these files may be the stack ${swarm.name} or, as Compose names it, ${compose.name}, and both exist; ${hint}`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'stack' })
+  }
+  const name = follows && !keepsName ? compose.name : swarm.name
+  const found = deployed.get(name)
+  const isComposeRead = found === undefined ? follows : found.project !== undefined || (isInMode && found.mode === 'swarm')
+  const reading = dialectOptions.reading ?? (isComposeRead ? 'compose' : 'swarm')
+  const mode =
+    written ??
+    files[reading].mode ??
+    (dialectOptions.mode === undefined ? impliedMode(found, earlier, dialectOptions) : undefined)
+  return { name, reading, mode, project: found?.project ?? compose.name }
+}
+
+function impliedMode(
+  found: DeployedDialect | undefined,
+  namesake: DeployedDialect | undefined,
+  { isCompose }: DialectOptions,
+): StackMode | undefined {
+  if (found?.isDown === false) return undefined
+  if (isCompose) return found?.mode ?? 'compose'
+  return (found ?? namesake)?.mode === 'compose' ? 'compose' : undefined
+}

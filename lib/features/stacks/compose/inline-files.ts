@@ -1,0 +1,64 @@
+/** What is different for a stack that is given as text: it has only the files that came with it, and perhaps no directory. */
+
+import { prefixOf, relative, resolve } from '../../../base/paths.js'
+import type { StackBuild } from '../../../model/stacks/build-settings.js'
+import type { Place } from '../../../model/stacks/note.js'
+import { type Diagnostics, recordError, warnAt } from './diagnostics.js'
+import { valueBytes } from './source/budget.js'
+
+export interface InlineFiles {
+  /** The made-up or given directory at which the paths of the text start. It is never read. */
+  readonly root: string
+  /** By absolute path. */
+  readonly files: ReadonlyMap<string, Uint8Array>
+  /** True if `root` is a directory on the nodes. */
+  readonly hasDirectory: boolean
+}
+
+/** The code of the error for a file that did not come with the text. */
+export const notEnclosed = 'NOT_ENCLOSED'
+export const notEnclosedMessage = 'it is not among the `files` that came with the text'
+
+/** Rejects a relative path on the nodes if there is no directory for it to start at, and returns whether it did. */
+export function lacksDirectory(path: string, at: Place, inlineFiles: InlineFiles | undefined, diagnostics: Diagnostics): boolean {
+  if (inlineFiles === undefined || path.startsWith('/')) return false
+  if (/^~(?:\/|$)/.test(path)) {
+    recordError(
+      at,
+      `${path} starts at a home directory; pass HOME in \`env\`, or use a named volume or an absolute path`,
+      diagnostics,
+    )
+    return true
+  }
+  if (inlineFiles.hasDirectory) return false
+  const hint = 'use a named volume or an absolute path, or pass `dir`'
+  recordError(at, `${path} is relative, and a stack that is given as text has no directory; ${hint}`, diagnostics)
+  return true
+}
+
+/** Gives a build its files and its Dockerfile, so that it needs no disk. Without a Dockerfile, a named image is pulled instead. */
+export function enclosedBuild(
+  build: StackBuild,
+  at: Place,
+  { root, files }: InlineFiles,
+  diagnostics: Diagnostics,
+): StackBuild | undefined {
+  const { context, dockerfile = 'Dockerfile', dockerfileInline, hasImage } = build
+  const path = resolve(context, dockerfile)
+  const data = files.get(path)
+  if (dockerfileInline === undefined && data === undefined) {
+    const reason = `${path} cannot be read (${notEnclosedMessage})`
+    return hasImage
+      ? warnAt(at, `${reason}; the image is pulled instead`, diagnostics)
+      : recordError(at, `${reason}; add it, or give \`image\``, diagnostics)
+  }
+  const prefix = prefixOf(context)
+  const inside = [...files].filter(([each]) => each.startsWith(prefix))
+  diagnostics.budget.spend(valueBytes * files.size, at)
+  return {
+    ...build,
+    context: relative(root, context) || '.',
+    dockerfileInline: dockerfileInline ?? new TextDecoder().decode(data),
+    files: Object.fromEntries(inside.map(([each, bytes]) => [each.slice(prefix.length), bytes])),
+  }
+}

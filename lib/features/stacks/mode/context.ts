@@ -1,0 +1,67 @@
+/** What the decisions about a stack's mode know of the cluster. Everything in this folder is pure. */
+
+import type { BindMount } from '../../../model/data/mount.js'
+import { projectFilesOf } from '../../../model/data/project-files.js'
+import { namedSourceOf } from '../../../model/data/volume.js'
+import { abilitiesOf, driverOf } from '../../../model/nodes/driver-abilities.js'
+import { meetsConstraints, type NodeAttributes } from '../../../model/spec/constraints.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { modeOfService } from '../../../model/stacks/stack-mode.js'
+import type { Volume } from '../../../protocol/contract/data/volumes.js'
+import type { Node } from '../../../protocol/contract/nodes.js'
+import type { HostSurvey } from '../../../protocol/contract/stack-survey.js'
+
+export type SurveyedHost = NodeAttributes &
+  Pick<Node, 'state' | 'availability' | 'tasks'> &
+  Required<Omit<HostSurvey, 'node' | 'awaited'>> &
+  Pick<HostSurvey, 'awaited'>
+
+export interface ModeContext {
+  readonly hosts: readonly SurveyedHost[]
+  /** The stack's services as they are now, or as they were before a removal that kept the history. */
+  readonly running: readonly ServiceSpec[]
+  /** None of them exists now. */
+  readonly isDown?: boolean
+  readonly volumes: readonly Pick<Volume, 'name' | 'nodeName' | 'isUnchanged' | 'namespace'>[]
+}
+
+/** The node that the cluster has on record for the stack. Undefined below level 8, and if that node was removed. */
+export function recordedHostOf(hosts: readonly SurveyedHost[]): SurveyedHost | undefined {
+  return hosts.find(({ awaited }) => awaited !== undefined)
+}
+
+export function bindsOf({ task }: ServiceSpec): readonly BindMount[] {
+  return task.mounts?.filter((mount) => mount.type === 'bind') ?? []
+}
+
+/** The node's paths of the project files that the services only read. */
+export function projectSourcesOf(specs: readonly ServiceSpec[]): readonly string[] {
+  const inMode = specs.filter((spec) => modeOfService(spec) === 'compose')
+  return inMode.flatMap((spec) => projectFilesOf(resolveServiceSpec(spec).resolved).map(({ source }) => source))
+}
+
+export function mapBinds(spec: ServiceSpec, change: (mount: BindMount) => BindMount): ServiceSpec {
+  const mounts = spec.task.mounts?.map((mount) => (mount.type === 'bind' ? change(mount) : mount))
+  return mounts === undefined ? spec : { ...spec, task: { ...spec.task, mounts } }
+}
+
+export function isBound(path: string, { volumes }: ModeContext): boolean {
+  return volumes.some(({ name }) => namedSourceOf(name) === path.replace(/\/$/, ''))
+}
+
+export function isMounted(path: string, { running }: ModeContext): boolean {
+  return running.flatMap(bindsOf).some(({ source }) => source === path)
+}
+
+/** False if the file says where the service runs, or gives it to a driver that only some nodes may have. */
+export function followsStack({ mode, placement = {}, task }: ServiceSpec): boolean {
+  const isPlaced = Object.values(placement).some((value) => (Array.isArray(value) ? value.length > 0 : value))
+  return !isPlaced && mode !== 'global' && mode?.job !== 'global' && !abilitiesOf(driverOf(task)).isAssumed
+}
+
+export function hostsFor({ task, placement }: ServiceSpec, { hosts }: ModeContext): readonly SurveyedHost[] {
+  return hosts.filter(
+    (host) => host.description?.drivers.includes(driverOf(task)) && meetsConstraints(host, placement?.constraints ?? []),
+  )
+}

@@ -1,0 +1,51 @@
+import { createHash, randomBytes } from 'node:crypto'
+import type { Clock } from '../../../base/clock.js'
+import type { SessionAccess } from './protocol.js'
+
+/** Long enough to open a tunnel first, and short enough that a link in an old log is worthless. */
+export const linkLifetimeMs = 15 * 60_000
+/** The limit on unused links, and on sessions. Beyond it the oldest is dropped. */
+const retainedMax = 1_000
+
+/** Trades single-use link keys for session tokens. Both are kept as digests, so the time of a lookup reveals nothing. */
+export class LinkKeyAuth {
+  readonly #clock: Pick<Clock, 'now'>
+  readonly #links = new Map<string, { readonly access: SessionAccess; readonly untilMs: number }>()
+  readonly #sessions = new Map<string, SessionAccess>()
+
+  constructor(clock: Pick<Clock, 'now'>) {
+    this.#clock = clock
+  }
+
+  newKey(access: SessionAccess): string {
+    return issueSecret(this.#links, { access, untilMs: this.#clock.now() + linkLifetimeMs })
+  }
+
+  redeem(key: string): { readonly token: string; readonly access: SessionAccess } | 'expired' | 'unknown' {
+    const link = this.#links.get(digestOf(key))
+    if (link === undefined) return 'unknown'
+    this.#links.delete(digestOf(key))
+    return this.#clock.now() > link.untilMs ? 'expired' : { token: issueSecret(this.#sessions, link.access), access: link.access }
+  }
+
+  accessOf(token: string): SessionAccess | undefined {
+    return this.#sessions.get(digestOf(token))
+  }
+
+  end(token: string): void {
+    this.#sessions.delete(digestOf(token))
+  }
+}
+
+/** Stores the value under a new secret, and returns the secret. */
+export function issueSecret<T>(entries: Map<string, T>, value: T, countMax = retainedMax): string {
+  const secret = randomBytes(24).toString('base64url')
+  entries.set(digestOf(secret), value)
+  const [oldest = ''] = entries.keys()
+  if (entries.size > countMax) entries.delete(oldest)
+  return secret
+}
+
+export function digestOf(secret: string): string {
+  return createHash('sha256').update(secret).digest('hex')
+}

@@ -1,0 +1,48 @@
+/** What every panel knows: the tables, the session, and how to propose an action. */
+import { createContext } from 'preact'
+import { useContext } from 'preact/hooks'
+import type {
+  DashboardAction,
+  DashboardMetrics,
+  DashboardTaskRow,
+  EventRow,
+  NodeRow,
+  ProblemRow,
+  QueueRow,
+  ServiceRow,
+  SessionIdentity,
+} from '../protocol.js'
+
+/** An action that waits for confirmation. */
+export interface PendingAction {
+  readonly action: DashboardAction
+  /** The name of the action's target. */
+  readonly name: string
+  /** What the action changes, if the page knows that already. */
+  readonly changes?: readonly string[] | undefined
+}
+
+export interface DashboardState {
+  readonly identity: SessionIdentity
+  /** The tables may be out of date, and the cluster would accept no change. */
+  readonly isOld: boolean
+  readonly leader: string | undefined
+  /** Trouble first, as are the nodes. */
+  readonly services: readonly ServiceRow[]
+  readonly nodes: readonly NodeRow[]
+  readonly tasks: readonly DashboardTaskRow[]
+  readonly queues: readonly QueueRow[] | undefined
+  /** Changes after each action, so that a panel can show its effect at once. */
+  readonly revision: string
+  readonly events: readonly EventRow[]
+  readonly problems: readonly ProblemRow[] | undefined
+  /** By the id of a service or a node. */
+  readonly usage: ReadonlyMap<string, DashboardMetrics>
+  readonly propose: (proposal: PendingAction) => void
+}
+
+export const DashboardContext = createContext<DashboardState | undefined>(undefined)
+
+export function useDashboard(): DashboardState {
+  return useContext(DashboardContext) as DashboardState
+}

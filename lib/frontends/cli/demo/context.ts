@@ -1,0 +1,33 @@
+/** What the scenes of the demo share. */
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import type { DemoFleet } from './fleet.js'
+
+export type DemoCluster = Cluster & AsyncDisposable
+
+/** The state that all steps of the scenario share. */
+export interface DemoContext {
+  readonly fleet: DemoFleet
+  readonly cluster: DemoCluster
+  readonly ms: DemoTimes
+  /** Runs, prints and records a check. `claim` returns the reason for a failure, or undefined. @throws {CheckFailed} */
+  check(name: string, claim: () => Promise<string | undefined>): Promise<void>
+}
+
+/** Milliseconds from the event named to the state named; undefined while it has not been reached. */
+export interface DemoTimes {
+  leader?: number
+  allRunning?: number
+  newLeaderAfterKill?: number
+  healedAfterLeaderKill?: number
+  rejoined?: number
+  newLeaderAfterSilence?: number
+  settledAfterManagerHealed?: number
+  settledAfterWorkerHealed?: number
+  healedAfterWorkerKill?: number
+  scaledUp?: number
+  scaledDown?: number
+  updated?: number
+  rolledBack?: number
+  autoscaled?: number
+  woken?: number
+}

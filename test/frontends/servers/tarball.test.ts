@@ -1,0 +1,60 @@
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import t from 'tap'
+import { packSkein, type Tarball } from '../../../lib/frontends/servers/tarball.js'
+
+const top = mkdtempSync(join(tmpdir(), 'parcel-'))
+t.teardown(() => rmSync(top, { recursive: true }))
+
+function put(folder: string, manifest: object, ...files: string[]): string {
+  for (const [path, text] of [
+    ['package.json', JSON.stringify({ version: '1.0.0', ...manifest })],
+    ...files.map((each) => [each, '']),
+  ]) {
+    mkdirSync(dirname(join(top, folder, path ?? '')), { recursive: true })
+    writeFileSync(join(top, folder, path ?? ''), text ?? '')
+  }
+  return join(top, folder)
+}
+
+const pathsIn = (parcel: Tarball) =>
+  execFileSync('tar', ['-tz'], { input: parcel.archive(), encoding: 'utf8' }).trim().split('\n')
+const skein = (folder: string) =>
+  put(folder, { dependencies: { a: '1', b: '1' } }, 'dist/npm/cli.js', 'dist/npm/cli.js.map', 'docs/x.md')
+const a = (folder: string, ...more: string[]) =>
+  put(folder, { dependencies: { b: '2' }, optionalDependencies: { native: '1' } }, 'prebuilds/linux-arm64/a.node', ...more)
+
+t.test('the parcel is the same wherever npm has put the packages, and holds no code for another system', async (t) => {
+  const global = skein('lib/node_modules/skein')
+  a('lib/node_modules/skein/node_modules/a', 'prebuilds/darwin-x64+arm64/a.node', 'build/Release/a.node', '.DS_Store')
+  put('lib/node_modules/skein/node_modules/a/node_modules/b', { version: '2.0.0' })
+  put('lib/node_modules/skein/node_modules/b', {})
+  put('lib/node_modules/skein/node_modules/native', {}, 'darwin.node')
+
+  const local = skein('app/node_modules/skein')
+  put('app/node_modules/skein/node_modules/b', {})
+  symlinkSync(a('store/node_modules/a'), join(top, 'app/node_modules/a'))
+  put('store/node_modules/b', { version: '2.0.0' })
+  put('app/node_modules/acme-client', { version: '5.4.0' })
+
+  const [first, second] = [packSkein(global), packSkein(local)]
+  t.strictSame(pathsIn(first.skein), [
+    'package.json',
+    'dist/npm/cli.js',
+    'node_modules/a/package.json',
+    'node_modules/a/prebuilds/linux-arm64/a.node',
+    'node_modules/b/package.json',
+    'node_modules/a/node_modules/b/package.json',
+  ])
+  t.equal(second.skein.name, first.skein.name)
+  t.strictSame([first.acme, first.acmeCommand], [undefined, 'npm install --global acme-client'])
+  t.match(second.acme?.name, /^5\.4\.0-/)
+  writeFileSync(join(local, 'dist/npm/cli.js'), 'another build')
+  t.not(packSkein(local).skein.name, first.skein.name)
+})
+
+t.test('a missing dependency is named', async (t) => {
+  t.throws(() => packSkein(skein('broken/skein')), { code: 'ERR_SKEIN_MODULE_MISSING', detail: { module: 'a' } })
+})
