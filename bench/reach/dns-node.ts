@@ -1,7 +1,7 @@
 /** A node's DNS server with the given number of services, and a bare UDP echo, on loopback. Sends both ports to its parent. */
 import { Catalog, namesOn } from '../../lib/runtime/discovery/index.js'
 import { bindUdp } from '../../lib/runtime/ingress/bind.js'
-import { Counters } from '../../lib/runtime/ingress/proxy/counters.js'
+import { IngressCounters } from '../../lib/runtime/ingress/proxy/counters.js'
 import { AddressBook } from '../../lib/runtime/ingress/proxy/names/address-book.js'
 import { DnsServer } from '../../lib/runtime/ingress/proxy/names/dns-server.js'
 import { type NetworkView, resolveDnsName } from '../../lib/runtime/ingress/proxy/names/resolve-name.js'
@@ -27,6 +27,6 @@ const resolve = (name: string) => resolveDnsName(name, client, catalog) ?? { for
 
 const loopback = { protocol: 'udp', address: '127.0.0.1', port: 0 } as const
 const [dns, echo] = [await bindUdp(loopback), await bindUdp(loopback)]
-new DnsServer({ resolve, waitFor: () => undefined }, new Counters()).serveUdp(dns)
+new DnsServer({ resolve, waitFor: () => undefined }, new IngressCounters()).serveUdp(dns)
 echo.on('message', (bytes, { port, address }) => echo.send(bytes, port, address))
 process.on('disconnect', () => process.exit()).send?.({ dns: dns.address().port, echo: echo.address().port })

@@ -5,7 +5,7 @@ import type { Manager } from '../control/manager/index.js'
 import type { AcmeOptions } from '../model/traffic/http-route.js'
 import type { PeerReportFetcher } from '../protocol/contract/insight/bug-report.js'
 import type { BlobStoreCaller } from '../protocol/contract/peers/blob-store.js'
-import type { Bulk } from '../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../protocol/contract/peers/bulk.js'
 import { autoscaleManager } from './autoscale/manager.js'
 import { backupManager } from './backup/manager.js'
 import { blobsManager } from './blobs/manager.js'
@@ -31,7 +31,7 @@ export interface ManagerFeatureDeps {
   readonly acme: AcmeOptions | undefined
   readonly callBlobStore: BlobStoreCaller
   readonly fetchPeerReport: PeerReportFetcher
-  readonly bulk: Bulk
+  readonly bulk: BulkTransport
   readonly machines: Pick<OwnMachines, 'get' | 'named'>
   readonly usageSources?: UsageSources
 }

@@ -1,9 +1,9 @@
-import type { Rebuild } from './data/rebuild.js'
+import type { RebuildRecord } from './data/rebuild.js'
 import type { Access } from './nodes/access.js'
-import { check, integerInRange, number, object, plainData } from './validate.js'
+import { checkSchema, integerInRange, number, object, plainData } from './validate.js'
 
 /** The one record about the cluster itself. */
-export interface Cluster {
+export interface ClusterRecord {
   readonly id: string
   readonly createdAtMs: number
   /** Root certificates and join tokens, with their secrets sealed. */
@@ -32,7 +32,7 @@ export interface Cluster {
   /** The ids of the clusters from whose backups this one stems, newest first. The engines still have their images. */
   readonly restoredFrom?: readonly string[]
   /** Set if an off-site run has founded this cluster. */
-  readonly rebuild?: Rebuild
+  readonly rebuild?: RebuildRecord
 }
 
 export interface FormerNode {
@@ -42,17 +42,20 @@ export interface FormerNode {
 }
 
 /** Ids that every peer refuses: removed nodes and deleted ephemeral workers. */
-export function rejectedNodes({ removedNodes, formerNodes }: Pick<Cluster, 'removedNodes' | 'formerNodes'>): readonly string[] {
+export function rejectedNodes({
+  removedNodes,
+  formerNodes,
+}: Pick<ClusterRecord, 'removedNodes' | 'formerNodes'>): readonly string[] {
   return formerNodes.length === 0 ? removedNodes : [...removedNodes, ...formerNodes.map(({ id }) => id)]
 }
 
 /** Finds newly refused node ids in successive versions of the cluster record. */
 export class RejectedNodeTracker {
-  #seen: Cluster | undefined
+  #seen: ClusterRecord | undefined
   #known: ReadonlySet<string> = new Set()
 
   /** Returns the ids that have become refused since the previous call. */
-  since(cluster: Cluster | undefined): readonly string[] {
+  since(cluster: ClusterRecord | undefined): readonly string[] {
     if (cluster === undefined || cluster === this.#seen) return []
     this.#seen = cluster
     const before = this.#known
@@ -62,7 +65,7 @@ export class RejectedNodeTracker {
 }
 
 export function isNodeRejected(
-  { removedNodes, formerNodes }: Pick<Cluster, 'removedNodes' | 'formerNodes'>,
+  { removedNodes, formerNodes }: Pick<ClusterRecord, 'removedNodes' | 'formerNodes'>,
   node: string,
 ): boolean {
   return removedNodes.includes(node) || formerNodes.some(({ id }) => id === node)
@@ -97,5 +100,5 @@ const settingsSchema = object({
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC with the setting's path */
 export function checkClusterSettings(value: unknown, path = 'settings'): ClusterSettings {
-  return check(settingsSchema, plainData(value, path), path)
+  return checkSchema(settingsSchema, plainData(value, path), path)
 }

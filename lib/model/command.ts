@@ -35,6 +35,6 @@ export interface TaskObservation extends TaskStatus {
 }
 
 /** The result of applying a command. Every replica computes the same result. */
-export type Outcome =
+export type CommandOutcome =
   | { readonly ok: true; readonly version: number; readonly result?: number }
   | { readonly ok: false; readonly code: string; readonly message: string; readonly detail: unknown }

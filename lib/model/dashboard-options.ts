@@ -17,7 +17,7 @@ export interface DashboardOptions {
         readonly key: string | Uint8Array
       }
     | undefined
-  /** The addresses or ranges of proxies that end TLS in front of the dashboard. Only their `X-Forwarded-Proto` counts. */
+  /** The addresses or ranges of proxies that end TLS in front of the dashboard. Only their `X-ExchangeRoute-Proto` counts. */
   readonly trustedProxies?: readonly string[] | undefined
 }
 

@@ -66,7 +66,7 @@ export function groupOf({ kind, action, by }: Pick<StoredEvent, 'kind' | 'action
 const textCharsMax = 300
 
 /** Cuts a detail or a line to its limit, between whole characters. */
-export function clipped(text: string): string {
+export function truncateEventText(text: string): string {
   if (text.length <= textCharsMax) return text
   // Copy the characters, because a slice would keep the whole text alive.
   return `${[...text.slice(0, textCharsMax)].slice(0, -1).join('')}…`

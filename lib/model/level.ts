@@ -5,7 +5,7 @@
 
 import { SkeinError } from '../base/errors.js'
 import { releaseLevel, releaseVersion } from '../base/version.js'
-import type { Cluster } from './cluster.js'
+import type { ClusterRecord } from './cluster.js'
 import type { Node, Software } from './nodes/node.js'
 
 export const ownSoftware: Software = { version: releaseVersion, level: releaseLevel }
@@ -29,7 +29,7 @@ export function nodeLevelOf(node: Pick<Node, 'description'>, assumed = 1): numbe
 }
 
 /** The record has no `level` field until the level first rises. */
-export function levelOf(cluster: Pick<Cluster, 'level'> | undefined): number {
+export function levelOf(cluster: Pick<ClusterRecord, 'level'> | undefined): number {
   return cluster?.level ?? 1
 }
 
@@ -53,7 +53,7 @@ export interface LevelObstacle {
 }
 
 /** Decides whether the level may rise. Nodes being promoted count too, because they may become managers at any moment. */
-export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: Iterable<Candidate>): LevelCheck {
+export function findLevel(cluster: Pick<ClusterRecord, 'level'> | undefined, nodes: Iterable<Candidate>): LevelCheck {
   const now = levelOf(cluster)
   let highest = releaseLevel
   const because: LevelObstacle[] = []
@@ -71,7 +71,7 @@ export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: It
 
 /** @param version The wire version negotiated with the manager, which is at most the level that the manager supports. */
 export function oldManagerRejection(
-  cluster: Cluster | undefined,
+  cluster: ClusterRecord | undefined,
   version: number,
 ): SkeinError<'ERR_SKEIN_WIRE_VERSION'> | undefined {
   const level = levelOf(cluster)

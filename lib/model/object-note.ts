@@ -1,5 +1,5 @@
 /** A note is text that a client keeps with an object. skein stores the text and never reads it. Notes need level 5. */
-import { check, text } from './validate.js'
+import { checkSchema, text } from './validate.js'
 
 /** A service stores up to seven copies of its spec, and each of them has a note. */
 const serviceNoteCharsMax = 262_144
@@ -14,7 +14,7 @@ const headNoteSchema = noteSchemaOf(headNoteCharsMax)
 
 /** The note of a new secret, config or network, ready to be spread. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkedNote(note: string | undefined): { readonly note: string } | undefined {
-  return note === undefined ? undefined : { note: check(headNoteSchema, note, 'note') }
+  return note === undefined ? undefined : { note: checkSchema(headNoteSchema, note, 'note') }
 }
 
 export function needOfNote({ name, note }: { readonly name: string; readonly note?: string }) {

@@ -16,7 +16,7 @@ export interface WebhookRecord {
 }
 
 /** A problem whose beginning the webhook has received, and whose end it is owed. */
-export interface Notice extends InNamespace {
+export interface SentAlert extends InNamespace {
   /** The problem's id. */
   readonly id: string
   readonly kind: string
@@ -26,7 +26,7 @@ export interface Notice extends InNamespace {
 }
 
 /** What the last check of a node's host found. A host without findings has no record. */
-export interface HostCheck {
+export interface HostCheckRecord {
   readonly node: string
   readonly findings: readonly { readonly check: string; readonly text: string; readonly remedy: string }[]
   /** When a check first found something. */

@@ -13,21 +13,22 @@ const pathLengthMax = 512
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC for functions, class instances, numbers that are not finite, and cycles (nesting over 32)
  */
 export function plainData(value: unknown, path: string, depth = 0): unknown {
-  if (depth > depthMax) throw invalid(path, `nested deeper than ${depthMax} levels, or refers to itself; flatten it`, undefined)
+  if (depth > depthMax)
+    throw invalidSpecError(path, `nested deeper than ${depthMax} levels, or refers to itself; flatten it`, undefined)
   if (value === null || typeof value === 'string' || typeof value === 'boolean' || value === undefined) return value
   if (typeof value === 'number') {
     if (Number.isFinite(value)) return value === 0 ? 0 : value // -0 would compare as another value
-    throw invalid(path, `expected a finite number, got ${value}`, value)
+    throw invalidSpecError(path, `expected a finite number, got ${value}`, value)
   }
   if (value instanceof Uint8Array) return value
   if (Array.isArray(value)) return value.map((item, index) => plainData(item, pathTo(path, index), depth + 1))
-  if (!isPlainObject(value)) throw invalid(path, `expected plain data, got ${show(value)}`, undefined)
+  if (!isPlainObject(value)) throw invalidSpecError(path, `expected plain data, got ${show(value)}`, undefined)
   // A frozen map comes from the store and cannot change, so it needs no copy.
   if (isTextMap(value)) return Object.isFrozen(value) ? value : { ...value }
   const copy: Record<string, unknown> = {}
   for (const [key, item] of Object.entries(value)) {
     // Assigning it would set the prototype instead of a key.
-    if (key === '__proto__') throw invalid(pathTo(path, key), 'this key is not allowed; choose another name', undefined)
+    if (key === '__proto__') throw invalidSpecError(pathTo(path, key), 'this key is not allowed; choose another name', undefined)
     if (item !== undefined) copy[key] = plainData(item, pathTo(path, key), depth + 1)
   }
   return copy
@@ -40,7 +41,7 @@ function isTextMap(value: Readonly<Record<string, unknown>>): boolean {
 }
 
 /** Checks `value` (plain data) against a schema made with the makers below. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function check<Schema extends v.GenericSchema>(schema: Schema, value: unknown, root: string): v.InferOutput<Schema> {
+export function checkSchema<Schema extends v.GenericSchema>(schema: Schema, value: unknown, root: string): v.InferOutput<Schema> {
   const result = v.safeParse(schema, value, { abortEarly: true })
   if (result.success) return result.output
   const [issue] = result.issues
@@ -48,16 +49,16 @@ export function check<Schema extends v.GenericSchema>(schema: Schema, value: unk
   const path = keys.reduce<string>((prefix, key) => pathTo(prefix, key as string | number), root)
   const last = issue.path?.at(-1)
   if (issue.type === 'strict_object' && issue.expected === 'never') {
-    throw invalid(path, `unknown key; ${issue.message}`, last?.value)
+    throw invalidSpecError(path, `unknown key; ${issue.message}`, last?.value)
   }
   if ((issue.type === 'strict_object' || issue.type === 'object') && last?.origin === 'key')
-    throw invalid(path, 'is missing; add it', undefined)
+    throw invalidSpecError(path, 'is missing; add it', undefined)
   const got = issue.kind === 'schema' && last?.origin === 'key' ? last.key : issue.input
-  throw invalid(path, `expected ${issue.message}, got ${show(got)}`, got)
+  throw invalidSpecError(path, `expected ${issue.message}, got ${show(got)}`, got)
 }
 
 /** Builds a validation error from the key path, the problem and the value received. */
-export function invalid(where: string, message: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_SPEC'> {
+export function invalidSpecError(where: string, message: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_SPEC'> {
   // Include only short values, because the error is stored with the command's outcome on every replica.
   const path = where.length <= pathLengthMax ? where : `${where.slice(0, pathLengthMax)}…`
   const brief = typeof got === 'number' || typeof got === 'boolean' || (typeof got === 'string' && got.length <= 256)

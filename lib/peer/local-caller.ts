@@ -7,21 +7,21 @@ import { isInconclusive } from '../control/client/connection/link-caller.js'
 import type { CallHead, StreamHead } from '../protocol/contract/call.js'
 import {
   type ControlCaller,
-  type Params,
-  type Result,
+  type MethodParams,
+  type MethodResult,
   type StreamMethod,
   traitsOf,
   type UnaryMethod,
   unknownOutcome,
 } from '../protocol/contract/control.js'
-import type { Cursor } from '../protocol/contract/define.js'
+import type { StreamCursor } from '../protocol/contract/define.js'
 
 /** How often a watch checks whether it should switch between the local manager and a remote manager. */
 const checkIntervalMs = 1_000
 const againMs = 50
 
 type Open = (source: ControlCaller, signal: AbortSignal | undefined) => AsyncIterable<unknown>
-type AnyCursor = Cursor<unknown, unknown>
+type AnyCursor = StreamCursor<unknown, unknown>
 
 /** This peer as a manager. */
 export interface OwnManager {
@@ -65,7 +65,7 @@ export class OwnCaller implements ControlCaller {
     return this.#deps.stopping
   }
 
-  async call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+  async call<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     const { manager, relay, clock, stopping } = this.#deps
     const own = manager()
     const traits = traitsOf(method)
@@ -90,17 +90,19 @@ export class OwnCaller implements ControlCaller {
 
   async *stream<M extends StreamMethod>(
     method: M,
-    params: Params<M>,
+    params: MethodParams<M>,
     signal: AbortSignal | undefined,
     head?: StreamHead,
-  ): AsyncGenerator<Result<M>> {
+  ): AsyncGenerator<MethodResult<M>> {
     const traits = traitsOf(method)
     const cursor = traits.cursor?.(params)
-    const open: Open = (source, over) => source.stream(method, (cursor?.request() ?? params) as Params<M>, over, head)
+    const open: Open = (source, over) => source.stream(method, (cursor?.request() ?? params) as MethodParams<M>, over, head)
     const fromAny = traits.servedBy === 'manager' && cursor !== undefined
-    if (traits.cursor === undefined) yield* open(this.#source(), signal) as AsyncIterable<Result<M>>
+    if (traits.cursor === undefined) yield* open(this.#source(), signal) as AsyncIterable<MethodResult<M>>
     else
-      yield* (fromAny ? this.#fromBest(open, cursor, signal) : this.#fromLeader(open, cursor, signal)) as AsyncIterable<Result<M>>
+      yield* (fromAny ? this.#fromBest(open, cursor, signal) : this.#fromLeader(open, cursor, signal)) as AsyncIterable<
+        MethodResult<M>
+      >
   }
 
   /** With a cursor, resumes after the leader that serves the stream is lost. */

@@ -10,18 +10,18 @@ import type { OwnMachines } from '../features/machines/index.js'
 import { type FullManager, managerFeatures } from '../features/manager-list.js'
 import type { UsageSources } from '../features/usage/usage-watch.js'
 import { levelOf } from '../model/level.js'
-import type { Triage } from '../overlay/swim/index.js'
+import type { TcpTriage } from '../overlay/swim/index.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import type { PeerReportFetcher } from '../protocol/contract/insight/bug-report.js'
 import type { LogRequest, NodeLine } from '../protocol/contract/insight/logs.js'
 import type { BlobStoreCaller } from '../protocol/contract/peers/blob-store.js'
-import type { Bulk } from '../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../protocol/contract/peers/bulk.js'
 import type { DialRequester } from '../protocol/contract/peers/dials.js'
 import type { TrustUpdate } from '../protocol/contract/peers/join.js'
 import type { TaskCaller } from '../protocol/contract/peers/task-access.js'
 import { keyFile, noRecords } from '../protocol/security/index.js'
 import type { Ingress } from '../runtime/ingress/index.js'
-import { shared } from './directory/shared-storage.js'
+import { sharedStorage } from './directory/shared-storage.js'
 import { rejectLostLog, type StateDir, type StoredIdentity } from './directory/state-dir.js'
 import { ownRecordGone } from './joining/check-own-record.js'
 import { foundingOf } from './joining/enter-cluster.js'
@@ -45,7 +45,7 @@ export interface ManagerPartDeps {
   readonly membership: PeerMembership
   readonly startupWatch: StartupWatch
   readonly clock: Clock
-  readonly triage: Triage
+  readonly triage: TcpTriage
   readonly machines: OwnMachines
   self(): StoredIdentity
   /** Records that this manager has taken part in Raft. From then on a missing log is an error. */
@@ -61,7 +61,7 @@ export interface ManagerPartDeps {
   onLeaderUnseen(): void
   readonly requestDial: DialRequester
   readonly callTask: TaskCaller
-  readonly bulk: Bulk
+  readonly bulk: BulkTransport
   readonly callBlobStore: BlobStoreCaller
   readonly fetchPeerReport: PeerReportFetcher
   readonly usage: UsageSources
@@ -108,7 +108,7 @@ export class ManagerPart {
       dataKey,
       founding: foundingOf(own, self(), { ...options, isEphemeral: dir === undefined }),
       raftDir: dir?.raft,
-      storage: shared(storage),
+      storage: sharedStorage(storage),
       pool,
       managers,
       clock,

@@ -19,7 +19,7 @@ import type { AnyMachine, MachineMaker } from '../protocol/contract/apps/machine
 import type { RuntimeDriver } from '../runtime/drivers/driver.js'
 import { inlineDriver } from '../runtime/drivers/inline/inline-driver.js'
 import { processDriver } from '../runtime/drivers/process/process-driver.js'
-import { nowhere } from './address/listen.js'
+import { listenNone } from './address/listen.js'
 import type { ThreadOptions } from './thread-options.js'
 
 /** Where a peer keeps its state, how it finds its cluster, and what it can run. */
@@ -186,7 +186,7 @@ const schema = v.strictObject({
   ),
   expect: v.optional(integer(1, 15)),
   listen: v.optional(
-    v.union([v.literal(nowhere), address], `expected host:port, such as 127.0.0.1:7470 or [::1]:0, or ${nowhere}`),
+    v.union([v.literal(listenNone), address], `expected host:port, such as 127.0.0.1:7470 or [::1]:0, or ${listenNone}`),
   ),
   advertise: v.optional(address),
   datagrams: v.optional(v.boolean('expected true or false')),
@@ -275,7 +275,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
   // Validate as the store does. If a founder's first record were rejected, there would be no cluster.
   if (options.name !== undefined) checkedAs('name', options.name, checkNodeName)
   checkedAs('labels', options.labels ?? {}, checkLabels)
-  if (options.listen === nowhere && options.advertise !== undefined) {
+  if (options.listen === listenNone && options.advertise !== undefined) {
     const message = `advertise: a peer that listens nowhere is reached nowhere; leave it out, or give listen an address`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'advertise', got: options.advertise })
   }
@@ -301,7 +301,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     listen: options.listen,
     advertise: options.advertise,
     // `listen: 'none'` opens no port, not even for UDP.
-    datagrams: options.listen !== nowhere && (options.datagrams ?? true),
+    datagrams: options.listen !== listenNone && (options.datagrams ?? true),
     publishAddress: options.publishAddress,
     httpPorts: { http: options.httpPort ?? 80, https: options.httpsPort ?? 443 },
     trustedProxies: options.trustedProxies ?? [],

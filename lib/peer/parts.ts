@@ -2,7 +2,7 @@
 import { messageOf, SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
 
-export interface Part {
+export interface PeerPart {
   /** Identifies the part in the log. */
   readonly name: string
   /** The next part starts when this has finished. An error fails the start of the peer. */
@@ -15,12 +15,12 @@ export interface Part {
   stop?(): Promise<void> | void
 }
 
-export class Parts {
-  readonly #parts: readonly Part[]
+export class PeerLifecycle {
+  readonly #parts: readonly PeerPart[]
   readonly #logger: Pick<Logger, 'error'>
-  readonly #stopped = new Set<Part>()
+  readonly #stopped = new Set<PeerPart>()
 
-  constructor(parts: readonly Part[], logger: Pick<Logger, 'error'>) {
+  constructor(parts: readonly PeerPart[], logger: Pick<Logger, 'error'>) {
     this.#parts = parts
     this.#logger = logger
   }

@@ -21,9 +21,9 @@ import type { Endpoints } from '../protocol/contract/networks.js'
 import type { ManagerAddress } from '../protocol/contract/peers/session.js'
 import type { Status } from '../protocol/contract/status.js'
 import { AppEvents, warnIfUnknown } from './app-events.js'
-import { AppSide, type Holders } from './client/app-side.js'
+import { AppSide, type LeaseHolders } from './client/app-side.js'
 import type { ApiDeps } from './client/namespace-apis.js'
-import { ClusterMembers } from './cluster-members.js'
+import { ClusterAccessors } from './cluster-accessors.js'
 import { OwnDirectory } from './directory/data-directory.js'
 import { warnOfNodemon } from './directory/nodemon.js'
 import { rootRejectionReason } from './directory/owner.js'
@@ -37,7 +37,7 @@ import { inNameOf, OwnCaller } from './local-caller.js'
 import { datagramMetrics } from './membership/datagrams.js'
 import { isRefusedByManagers } from './membership/refused-by-managers.js'
 import { type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from './options.js'
-import { type Part, Parts, startFailure } from './parts.js'
+import { PeerLifecycle, type PeerPart, startFailure } from './parts.js'
 import { withOwnLogs } from './rpc/own-logs.js'
 import { raftMetricsOf } from './status/raft-metrics.js'
 import { workerStatus } from './status/worker-status.js'
@@ -50,7 +50,7 @@ import { keepQuorum } from './stopping/keep-quorum.js'
 import { checkLeave, notRemoved, removeOwnNode } from './stopping/leave.js'
 import { stopLeftoverTasks } from './stopping/leftover-tasks.js'
 import { checkLeaveOptions, checkStop, type HostStopOptions, type LeaveOptions } from './stopping/stop-options.js'
-import { Undraining } from './stopping/undo-drain.js'
+import { NodeReactivator } from './stopping/undo-drain.js'
 import { hangMsOf } from './thread-options.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
 import { WebServers } from './web-servers.js'
@@ -65,7 +65,7 @@ import {
   startMembership,
   watchAddress,
 } from './wiring/network.js'
-import { PeerState, started } from './wiring/peer-state.js'
+import { PeerState, requireStarted } from './wiring/peer-state.js'
 import { awaitVote, settleRole, startAgent, startControlFileEarly, startRoles } from './wiring/roles.js'
 import { startRoutedNetworks } from './wiring/routed.js'
 
@@ -99,7 +99,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
 
 /** The app, as a peer in a thread sees it. @internal */
 export interface RemoteApp {
-  attach(deps: ApiDeps, state: PeerState): Holders
+  attach(deps: ApiDeps, state: PeerState): LeaseHolders
   /** Undefined unless the app hangs. */
   hangReason(): string | undefined
 }
@@ -124,7 +124,7 @@ export async function startPeer(network: PeerNetwork, inputOptions: PeerOptions,
   return peer
 }
 
-class RunningPeer extends ClusterMembers implements Peer {
+class RunningPeer extends ClusterAccessors implements Peer {
   readonly #state: PeerState
   readonly #events = new AppEvents()
   /** Aborts during a stop, once too few managers remain to commit anything. */
@@ -142,7 +142,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     }),
   )
   readonly #app: AppSide
-  readonly #holders: Holders
+  readonly #holders: LeaseHolders
   /** Calls made as this node, to drain it and undo the drain. On a manager, calls through `#app` count as an operator's. */
   readonly #nodesAsSelf: Cluster['nodes']
   /** The error that made the peer stop by itself. */
@@ -153,14 +153,14 @@ class RunningPeer extends ClusterMembers implements Peer {
   /** When the stop began, and when its `timeoutMs` is over. */
   #stopTimes = { beganMs: 0, untilMs: 0 }
   readonly #web: WebServers
-  readonly #parts: Parts
+  readonly #parts: PeerLifecycle
   #onAbort: (() => void) | undefined
   #endpoints: Endpoints | undefined
   #hasEnded = false
   #left: Promise<void> | undefined
   /** Set by `leave`. `blocker` is undefined once the node's record is removed. */
   #leaving: { blocker: unknown } | undefined
-  #undraining: Undraining | undefined
+  #undraining: NodeReactivator | undefined
 
   constructor(network: PeerNetwork, inputOptions: ResolvedPeerOptions, remote: RemoteApp | undefined) {
     super(() => this.#app)
@@ -186,7 +186,7 @@ class RunningPeer extends ClusterMembers implements Peer {
       isRefused: () => isRefusedByManagers(this.id, this.#voterAddresses(), this.#state.triage),
     }
     this.#app = new AppSide(deps)
-    ClusterMembers.forward(this.#app)
+    ClusterAccessors.forward(this.#app)
     this.#holders = remote?.attach(deps, this.#state) ?? this.#app
     const asSelf = inNameOf(() => this.id, this.#caller)
     this.#nodesAsSelf = nodesOver(callsOver(asSelf, clock, new OptionWarnings(options.logger)), evacuate)
@@ -203,11 +203,11 @@ class RunningPeer extends ClusterMembers implements Peer {
       hangReason: () => remote?.hangReason(),
       isDiskStalled: () => this.#state.directory?.disk.isStalled === true,
     })
-    this.#parts = new Parts(this.#listParts(), options.logger)
+    this.#parts = new PeerLifecycle(this.#listParts(), options.logger)
   }
 
   /** Parts start from top to bottom and stop from bottom to top. A feature that needs a usable peer goes at the end. */
-  #listParts(): readonly Part[] {
+  #listParts(): readonly PeerPart[] {
     const state = this.#state
     return [
       { name: 'storage', start: () => this.#openDirectory(), stop: () => state.directory?.close() },
@@ -388,12 +388,12 @@ class RunningPeer extends ClusterMembers implements Peer {
       const { draining: _, ...rest } = this.#state.known() // the identity may have changed since the start
       await this.#state.identity.keep(rest)
     }
-    this.#undraining = new Undraining({ node, nodes, clock: this.#state.clock, logger: this.#state.options.logger, done })
+    this.#undraining = new NodeReactivator({ node, nodes, clock: this.#state.clock, logger: this.#state.options.logger, done })
     await this.#undraining.start()
   }
 
   #startEventSources(): void {
-    const [events, clock, members] = [this.#events, this.#state.clock, started(this.#state.membership, 'membership')]
+    const [events, clock, members] = [this.#events, this.#state.clock, requireStarted(this.#state.membership, 'membership')]
     this.#state.eventSources = new EventSources({
       events,
       clock,

@@ -1,7 +1,7 @@
 import type { Clock } from '../base/clock.js'
 import type { NodeRole } from '../model/nodes/node.js'
 import type { DatagramSocket } from '../overlay/datagram/index.js'
-import type { Triage } from '../overlay/swim/index.js'
+import type { TcpTriage } from '../overlay/swim/index.js'
 import type { Transport } from '../overlay/transport/index.js'
 import type { LeaseOptions, Registration, Turn } from '../protocol/contract/apps/leases.js'
 import type { Replication } from '../protocol/contract/apps/machines.js'
@@ -123,7 +123,7 @@ export interface PeerNetwork {
   /** Default: UDP. */
   readonly datagrams?: (address: string) => Promise<DatagramSocket>
   /** How membership probes whether an address is listening. Default: TCP. */
-  readonly triage?: Triage
+  readonly triage?: TcpTriage
   /** Default: the system clock. */
   readonly clock?: Clock
 }

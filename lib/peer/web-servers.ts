@@ -5,12 +5,12 @@ import type { FullManager } from '../features/manager-list.js'
 import type { DashboardServer } from '../features/web/dashboard/server.js'
 import type { HttpServer } from '../features/web/http-server.js'
 import type { MetricValues } from '../features/web/monitoring/prometheus.js'
-import { type Duplicates, describeDuplicates } from '../model/nodes/duplicates.js'
+import { type DuplicatePeers, describeDuplicates } from '../model/nodes/duplicates.js'
 import { allNamespaces } from '../model/tenants/namespace.js'
 import type { Ingress } from '../runtime/ingress/index.js'
 import { connect } from './client/connect.js'
 import type { ResolvedPeerOptions } from './options.js'
-import type { Part } from './parts.js'
+import type { PeerPart } from './parts.js'
 import { notReadyReasons } from './status/readiness.js'
 import type { Dashboard, Peer } from './types.js'
 
@@ -22,7 +22,7 @@ interface WebDeps {
   ingress(): Ingress | undefined
   isStopping(): boolean
   isInContact(): boolean
-  readonly duplicates: Duplicates
+  readonly duplicates: DuplicatePeers
   hangReason(): string | undefined
   isDiskStalled(): boolean
 }
@@ -34,13 +34,17 @@ export class WebServers {
   #hasStarted = false
 
   /** Starts early: probes are answered while the peer waits for a leader, and a busy port fails before it joins. */
-  readonly monitoringPart: Part = {
+  readonly monitoringPart: PeerPart = {
     name: 'monitoring',
     start: () => this.#serveMonitoring(),
     stop: () => this.#monitoring?.stop(),
   }
   /** May start early too: no link exists before `createPeer` resolves. */
-  readonly dashboardPart: Part = { name: 'dashboard', start: () => this.#serveDashboard(), stop: () => this.#dashboard?.stop() }
+  readonly dashboardPart: PeerPart = {
+    name: 'dashboard',
+    start: () => this.#serveDashboard(),
+    stop: () => this.#dashboard?.stop(),
+  }
 
   constructor(deps: WebDeps) {
     this.#deps = deps

@@ -7,7 +7,7 @@ import { checkDecoded, notBytes, restoreFrom, unreadSnapshot } from '../base/mac
 import type { AnySnapshot, SnapshotChunks } from '../base/machines/snapshot-chunks.js'
 import { kindOf, rejectAsync, rejectGenerator, warnIfSlow, warnProcess } from '../base/user-code.js'
 import type { RaftId } from './core/index.js'
-import { capture, type EntryPosition, type RaftTransport } from './runner/index.js'
+import { captureSnapshot, type EntryPosition, type RaftTransport } from './runner/index.js'
 import type { CommandMachine, StateMachine } from './typed-machine.js'
 
 /** How long a stop waits for a running `restore`. */
@@ -59,7 +59,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
   snapshot(): SnapshotChunks | Promise<SnapshotChunks> {
     // A new snapshot would replace the only one that has the state.
     if (this.#isStateMissing) throw this.#rejection('restore', unreadSnapshot)
-    return capture(this.#machine)
+    return captureSnapshot(this.#machine)
   }
 
   async restore(chunks: AsyncGenerator<Uint8Array>): Promise<void> {

@@ -4,11 +4,11 @@
  */
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import { isTerminal } from '../model/tasks/task.js'
-import { type Share, sharesOf } from '../protocol/store/resources/task/task-counts.js'
-import type { View } from '../protocol/store/view.js'
+import { type NodeVersionTasks, sharesOf } from '../protocol/store/resources/task/task-counts.js'
+import type { StoreView } from '../protocol/store/view.js'
 
 /** A rule, with the ids of the nodes that have a task of the other service. */
-export interface Rule {
+export interface ResolvedAffinityRule {
   readonly kind: 'with' | 'apartFrom'
   readonly service: string
   /** False for an `apartFrom` in the other service's spec. */
@@ -17,21 +17,21 @@ export interface Rule {
 }
 
 /** The nodes that the running pass has given tasks of a service, by `affinityKeyOf`. The view may not show them yet. */
-export type Planned = ReadonlyMap<string, ReadonlySet<string>>
+export type PlannedNodes = ReadonlyMap<string, ReadonlySet<string>>
 
 interface Named {
   readonly followers: Service[]
   readonly avoiders: Service[]
 }
 
-const indexes = new WeakMap<View, { readonly version: number; readonly named: ReadonlyMap<string, Named> }>()
+const indexes = new WeakMap<StoreView, { readonly version: number; readonly named: ReadonlyMap<string, Named> }>()
 
 export function affinityKeyOf(namespace: string | undefined, name: string): string {
   return `${namespace ?? ''}/${name}`
 }
 
 /** Has an entry for every service that has a rule or is named in one, by `affinityKeyOf`. */
-export function affinitiesOf(view: View): ReadonlyMap<string, Named> {
+export function affinitiesOf(view: StoreView): ReadonlyMap<string, Named> {
   const known = indexes.get(view)
   if (known?.version === view.version) return known.named
   const named = new Map<string, Named>()
@@ -56,13 +56,17 @@ export function affinitiesOf(view: View): ReadonlyMap<string, Named> {
  * The rules that decide where a new task of this spec may go. A stopping task still keeps others apart, but attracts no follower.
  * A task of an earlier version obeys only the rules that the current version has too, so that a mistyped rule stops nothing.
  */
-export function rulesForPlacing(view: View, { name, task, placement }: ResolvedServiceSpec, planned?: Planned): readonly Rule[] {
+export function rulesForPlacing(
+  view: StoreView,
+  { name, task, placement }: ResolvedServiceSpec,
+  planned?: PlannedNodes,
+): readonly ResolvedAffinityRule[] {
   const { namespace } = task
   const named = affinitiesOf(view).get(affinityKeyOf(namespace, name))
   if (named === undefined) return []
   const current = view.serviceByName(name, namespace)?.spec.placement
-  const own = (kind: Rule['kind']) => (placement[kind] ?? []).filter((other) => current?.[kind]?.includes(other))
-  const rule = (kind: Rule['kind'], service: string, isOwn: boolean): Rule => {
+  const own = (kind: ResolvedAffinityRule['kind']) => (placement[kind] ?? []).filter((other) => current?.[kind]?.includes(other))
+  const rule = (kind: ResolvedAffinityRule['kind'], service: string, isOwn: boolean): ResolvedAffinityRule => {
     const hosts = nodesOf(view, view.serviceByName(service, namespace), (share) => kind !== 'with' || share.meantToRun > 0)
     return { kind, service, isOwn, nodes: new Set([...hosts, ...(planned?.get(affinityKeyOf(namespace, service)) ?? [])]) }
   }
@@ -77,8 +81,11 @@ export function rulesForPlacing(view: View, { name, task, placement }: ResolvedS
  * The rules that decide where a service's placed tasks may stay. A node keeps its followers while a slot of the other service is
  * between two tasks there, because that slot is likely to return.
  */
-export function rulesForStaying(view: View, { task: { namespace }, placement }: ResolvedServiceSpec): readonly Rule[] {
-  const rules: Rule[] = []
+export function rulesForStaying(
+  view: StoreView,
+  { task: { namespace }, placement }: ResolvedServiceSpec,
+): readonly ResolvedAffinityRule[] {
+  const rules: ResolvedAffinityRule[] = []
   for (const service of placement.with ?? []) {
     const other = view.serviceByName(service, namespace)
     if (isAsleep(view, other)) continue
@@ -89,12 +96,12 @@ export function rulesForStaying(view: View, { task: { namespace }, placement }: 
   return rules
 }
 
-export function breaks({ kind, nodes }: Rule, node: string): boolean {
+export function breaksAffinity({ kind, nodes }: ResolvedAffinityRule, node: string): boolean {
   return nodes.has(node) !== (kind === 'with')
 }
 
 /** The ids of the nodes on which other services run with this one. */
-export function nodesOfFollowers(view: View, { name, task }: ResolvedServiceSpec): ReadonlySet<string> {
+export function nodesOfFollowers(view: StoreView, { name, task }: ResolvedServiceSpec): ReadonlySet<string> {
   const followers = affinitiesOf(view).get(affinityKeyOf(task.namespace, name))?.followers ?? []
   // A global follower goes wherever the service goes.
   const bound = followers.filter(({ spec }) => spec.mode !== 'global')
@@ -102,15 +109,15 @@ export function nodesOfFollowers(view: View, { name, task }: ResolvedServiceSpec
 }
 
 /** A follower's requests may be all that can wake a sleeping service, so the follower must not wait for it. */
-function isAsleep(view: View, service: Service | undefined): boolean {
+function isAsleep(view: StoreView, service: Service | undefined): boolean {
   return service?.spec.autoscale !== undefined && view.spec(service.id, service.specVersion)?.mode.replicas === 0
 }
 
-function nodesOf(view: View, service: Service | undefined, counts = (_share: Share) => true): readonly string[] {
+function nodesOf(view: StoreView, service: Service | undefined, counts = (_share: NodeVersionTasks) => true): readonly string[] {
   return service === undefined ? [] : [...sharesOf(view.taskCounts(service.id))].filter(counts).map(({ node }) => node)
 }
 
-function* vacatedBy(view: View, service: Service | undefined): Generator<string> {
+function* vacatedBy(view: StoreView, service: Service | undefined): Generator<string> {
   if (service === undefined) return
   for (const slot of view.taskCounts(service.id).unsteady.unordered) {
     const last = [...view.tasksOfSlot(service.id, slot)].findLast(({ node }) => node !== undefined)

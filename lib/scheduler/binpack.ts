@@ -17,7 +17,7 @@ const lopsided = 64
  * Returns the function that fills `table.assigned` for `count` tasks among `rows`. Nodes without tasks come last. Without
  * reservations, the node with the most tasks is the fullest.
  */
-export function packer({ cpuNanos, memoryBytes }: Resources) {
+export function binPacker({ cpuNanos, memoryBytes }: Resources) {
   return (table: NodeTable, rows: Int32Array, count: number): void => {
     const { headroom, assigned, total, freeCpuNanos, freeMemoryBytes, capacity } = table
     // As parts of the cluster's capacity, processors and memory are comparable, and large nodes are kept for large tasks.

@@ -6,16 +6,16 @@ import { readSpread } from '../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import type { Task } from '../model/tasks/task.js'
 import { sharesOf, steadyTaskOf } from '../protocol/store/resources/task/task-counts.js'
-import type { View } from '../protocol/store/view.js'
+import type { StoreView } from '../protocol/store/view.js'
 import { nodesOfFollowers } from './affinity.js'
-import { Filters } from './filters.js'
+import { NodeFilters } from './filters.js'
 import { groupKeyOf } from './groups.js'
-import { type NodeTable, status } from './node-table.js'
+import { type NodeTable, nodeStatusCodes } from './node-table.js'
 import { fillPenalty, penaliseStalled } from './rank.js'
 import { countService, tableFor } from './scheduler.js'
 import { branchesOf, sumOver, waterFill } from './spread.js'
 
-export interface Move {
+export interface TaskMove {
   readonly task: Task
   /** The id of the node that takes the task. */
   readonly node: string
@@ -31,18 +31,18 @@ export interface MoveOptions {
 }
 
 /** Serves the services of one pass. */
-export class Mover {
-  readonly #view: View
+export class TaskMover {
+  readonly #view: StoreView
   readonly #nowMs: number
   #table: NodeTable | undefined
 
-  constructor(view: View, nowMs: number) {
+  constructor(view: StoreView, nowMs: number) {
     this.#view = view
     this.#nowMs = nowMs
   }
 
   /** `count` includes the moves that are not listed. The most crowded nodes give first, and the emptiest take first. */
-  movesFor(service: Service, spec: ResolvedServiceSpec, options: MoveOptions): { count: number; moves: Move[] } {
+  movesFor(service: Service, spec: ResolvedServiceSpec, options: MoveOptions): { count: number; moves: TaskMove[] } {
     const { most, closed, worthOf = () => 0 } = options
     const view = this.#view
     const { id, specVersion } = service
@@ -52,14 +52,14 @@ export class Mover {
     countService(table, taskCounts)
     const tasks = new Array<number>(taskCounts.steadyCount)
     const group = { key: groupKeyOf({ service: id, specVersion }), service: id, specVersion, spec, tasks }
-    new Filters(table, group).fillHeadroom()
+    new NodeFilters(table, group).fillHeadroom()
     fillPenalty(table, group, taskCounts.failures, this.#nowMs)
     penaliseStalled(table)
     for (const row of table.rows) if (table.penalty[row]! > 0 || closed?.has(table.nodes[row]!.id)) table.headroom[row] = 0
     const movable = new Int32Array(table.rows.length)
     for (const { node, steady } of sharesOf(taskCounts)) {
       const row = table.row(node)
-      if (row !== undefined && table.status[row] === status.open) movable[row]! += steady.size
+      if (row !== undefined && table.status[row] === nodeStatusCodes.open) movable[row]! += steady.size
     }
     // Taking a node's last task away would force the service's followers to move too.
     for (const node of nodesOfFollowers(view, spec)) {
@@ -72,7 +72,7 @@ export class Mover {
     pour(layout, table.rows, preferences, sumOver(table.rows, movable))
     const [givers, takers] = [unitsOf(layout, -1), unitsOf(layout, 1)]
     const leaving = new Map<number, Task[]>()
-    const moves = takers.slice(0, most).map((to, at): Move => {
+    const moves = takers.slice(0, most).map((to, at): TaskMove => {
       const from = givers[at]!
       const left = leaving.get(from) ?? this.#steadyOn(id, table.nodes[from]!.id).sort((a, b) => worthOf(b) - worthOf(a))
       leaving.set(from, left)

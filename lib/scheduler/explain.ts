@@ -9,10 +9,10 @@ import type { Resources } from '../model/spec/resources.js'
 import { isTerminal, type Task } from '../model/tasks/task.js'
 import { formatClaim } from '../model/traffic/port.js'
 import type { VolumeOwner } from '../protocol/store/resources/volume/queries.js'
-import type { View } from '../protocol/store/view.js'
-import type { Rule } from './affinity.js'
-import { type Filters, rejectionCode, type Scarcity } from './filters.js'
-import type { Group } from './groups.js'
+import type { StoreView } from '../protocol/store/view.js'
+import type { ResolvedAffinityRule } from './affinity.js'
+import { type NodeFilters, type ResourceShortage, rejectionCode } from './filters.js'
+import type { TaskGroup } from './groups.js'
 import type { NodeTable, OccupiedPort } from './node-table.js'
 import type { QueuePosition } from './queue-position.js'
 
@@ -53,10 +53,10 @@ export interface PlacementReport {
 const namesMax = 3
 
 /** Collects each node's reason for refusing the group. Call this only when no node, or none of `rows`, has capacity left. */
-export function explain(
+export function explainPlacement(
   table: NodeTable,
-  filters: Filters,
-  group: Group,
+  filters: NodeFilters,
+  group: TaskGroup,
   placed: number,
   nowMs: number,
   rows?: ReadonlySet<number>,
@@ -103,21 +103,21 @@ interface ReasonCount {
   readonly constraint: string
   readonly owner: VolumeOwner | undefined
   readonly occupied: OccupiedPort | undefined
-  readonly rule: Rule | undefined
-  readonly scarcity: Scarcity | undefined
+  readonly rule: ResolvedAffinityRule | undefined
+  readonly scarcity: ResourceShortage | undefined
   nodes: number
   readonly names: string[]
   mostFree: number
 }
 
 /** The reason is shown to the task's own namespace, which must not learn the names in another. */
-function asSeenBy({ spec }: Group, occupied: OccupiedPort | undefined): OccupiedPort | undefined {
+function asSeenBy({ spec }: TaskGroup, occupied: OccupiedPort | undefined): OccupiedPort | undefined {
   return occupied === undefined || occupied.namespace === spec.task.namespace
     ? occupied
     : { ...occupied, service: 'another namespace' }
 }
 
-function reasonOf(entry: ReasonCount, { spec }: Group): PlacementReason {
+function reasonOf(entry: ReasonCount, { spec }: TaskGroup): PlacementReason {
   const { code, obstacle, owner, constraint, occupied, rule, scarcity, nodes, names, mostFree } = entry
   const some = { nodes, names }
   if (owner !== undefined) return { kind: 'volume', owner, ...some }
@@ -167,7 +167,7 @@ export function unschedulableReason({ evaluated, reasons }: Pick<PlacementReport
 }
 
 /** Like `unschedulableReason`, but it explains a host port that the task's own service holds. */
-export function pendingReasonOf(view: View, task: Task, report: PlacementReport): TaskReason {
+export function pendingReasonOf(view: StoreView, task: Task, report: PlacementReport): TaskReason {
   const [spec, reason] = [view.spec(task.service, task.specVersion), unschedulableReason(report)]
   const [port] = report.reasons.flatMap((each) => (each.kind === 'port' && each.service === spec?.name ? each.port : []))
   if (port === undefined) return reason

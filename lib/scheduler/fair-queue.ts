@@ -8,18 +8,18 @@ import type { Resources } from '../model/spec/resources.js'
 import { defaultNamespace, namespaceOf } from '../model/tenants/namespace.js'
 import { followsData } from '../protocol/store/resources/volume/queries.js'
 import { returnsToItsNode } from '../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../protocol/store/view.js'
-import type { Group } from './groups.js'
+import type { StoreView } from '../protocol/store/view.js'
+import type { TaskGroup } from './groups.js'
 import type { NodeTable } from './node-table.js'
-import { aheadNamedMax, type QueuePosition, type Waiter } from './queue-position.js'
+import { aheadNamedMax, type QueuePosition, type WaitingService } from './queue-position.js'
 import type { PlacementStep } from './step.js'
 
-type PlaceGroup = (group: Group) => Iterable<PlacementStep>
+type PlaceGroup = (group: TaskGroup) => Iterable<PlacementStep>
 
 /** The pending groups of one namespace at one priority, oldest first. */
 interface Line {
   readonly namespace: string
-  readonly groups: Group[]
+  readonly groups: TaskGroup[]
   /** The position in `groups`, and in that group's tasks. */
   group: number
   task: number
@@ -35,7 +35,7 @@ interface Line {
 const turnGrowth = 1 / 32
 
 /** A service's priority, capped at its namespace's present ceiling. */
-export function priorityOf(view: View, { service, spec }: Pick<Group, 'service' | 'spec'>): number {
+export function priorityOf(view: StoreView, { service, spec }: Pick<TaskGroup, 'service' | 'spec'>): number {
   const { priority = 0 } = view.service(service)?.spec ?? {}
   const { namespace } = spec.task
   return namespace === undefined ? priority : Math.min(priority, view.namespace(namespace)?.priorityMax ?? 0)
@@ -43,21 +43,21 @@ export function priorityOf(view: View, { service, spec }: Pick<Group, 'service' 
 
 /** Serves the groups of one pass. */
 export class FairQueue {
-  readonly #view: View
+  readonly #view: StoreView
   readonly #table: NodeTable
   readonly #place: PlaceGroup
   /** The groups with tasks that found no node in their turn. */
-  readonly #left = new Map<Group, number[]>()
+  readonly #left = new Map<TaskGroup, number[]>()
 
   /** @param place Commits its assignments to `table`. */
-  constructor(view: View, table: NodeTable, place: PlaceGroup) {
+  constructor(view: StoreView, table: NodeTable, place: PlaceGroup) {
     this.#view = view
     this.#table = table
     this.#place = place
   }
 
   /** @param groups Oldest first. */
-  *serve(groups: readonly Group[]): Generator<PlacementStep, void> {
+  *serve(groups: readonly TaskGroup[]): Generator<PlacementStep, void> {
     const levels = new Map<number, Map<string, Line>>()
     for (const group of groups) {
       const [priority, namespace] = [priorityOf(this.#view, group), namespaceOf(group.spec.task)]
@@ -87,7 +87,7 @@ export class FairQueue {
 
   /** Places as many tasks of the line's first group as keep its share at or below that of the next line, and at least one. */
   *#takeTurn(line: Line, nextShare: number): Generator<PlacementStep, void> {
-    const group = line.groups[line.group] as Group
+    const group = line.groups[line.group] as TaskGroup
     const step = this.#dominantPart(group.spec.task.reserve) / this.#weightOf(line.namespace)
     const count = step === 0 ? group.tasks.length : Math.max(1, (nextShare - line.share) / step, line.tried * turnGrowth)
     const tasks = group.tasks.slice(line.task, line.task + Math.floor(count))
@@ -110,19 +110,19 @@ export class FairQueue {
   }
 
   /** True unless a task may be tied to a node of its own. If one task of such a group fits nowhere, none does. */
-  #areAlike({ service, spec }: Group): boolean {
+  #areAlike({ service, spec }: TaskGroup): boolean {
     const record = this.#view.service(service)
     const mayStay = record !== undefined && returnsToItsNode(record, spec)
     return !spec.mode.isGlobal && !mayStay && !followsData(this.#view, service, spec)
   }
 
   /** Reports on what is left, in the order in which it would get the next capacity. */
-  *#explain(groups: readonly Group[]): Generator<PlacementStep, void> {
+  *#explain(groups: readonly TaskGroup[]): Generator<PlacementStep, void> {
     if (groups.length === 0) return
     const waiting = groups.map((group) => ({ group, waiter: this.#waiterOf(group) }))
     waiting.sort(({ waiter: a }, { waiter: b }) => b.priority - a.priority || a.share / a.weight - b.share / b.weight)
     const largest = this.#largestHolder()
-    const ahead: Waiter[] = []
+    const ahead: WaitingService[] = []
     for (const { group, waiter } of waiting) {
       const queuePosition: QueuePosition = {
         own: waiter,
@@ -140,7 +140,7 @@ export class FairQueue {
     }
   }
 
-  #waiterOf(group: Group): Waiter {
+  #waiterOf(group: TaskGroup): WaitingService {
     const namespace = namespaceOf(group.spec.task)
     const [share, weight] = [this.#shareOf(namespace), this.#weightOf(namespace)]
     return { namespace, service: group.spec.name, priority: priorityOf(this.#view, group), share, weight }

@@ -4,18 +4,18 @@ import { driverBlocker } from '../model/nodes/driver-status.js'
 import { claimsOfTask, type PortClaim } from '../model/traffic/port.js'
 import type { RoutedPlacement } from '../protocol/store/resources/routed/queries.js'
 import type { VolumeOwner } from '../protocol/store/resources/volume/queries.js'
-import { breaks, type Rule } from './affinity.js'
-import type { Group } from './groups.js'
-import { type NodeTable, type OccupiedPort, status } from './node-table.js'
+import { breaksAffinity, type ResolvedAffinityRule } from './affinity.js'
+import type { TaskGroup } from './groups.js'
+import { type NodeTable, nodeStatusCodes, type OccupiedPort } from './node-table.js'
 
 /** Codes for why a node takes no more tasks of a group. `none` means that the node has capacity. */
 export const rejectionCode = {
-  none: status.open,
-  down: status.down,
-  unknown: status.unknown,
-  drained: status.drained,
-  paused: status.paused,
-  degraded: status.degraded,
+  none: nodeStatusCodes.open,
+  down: nodeStatusCodes.down,
+  unknown: nodeStatusCodes.unknown,
+  drained: nodeStatusCodes.drained,
+  paused: nodeStatusCodes.paused,
+  degraded: nodeStatusCodes.degraded,
   driver: 6,
   constraint: 7,
   cpu: 8,
@@ -29,7 +29,7 @@ export const rejectionCode = {
   generic: 21,
 } as const
 
-export interface Scarcity {
+export interface ResourceShortage {
   readonly kind: string
   readonly need: number | 'all'
   readonly free: number
@@ -38,18 +38,18 @@ export interface Scarcity {
 }
 
 /** The filters of one group. Masks are computed once, so checking a node takes constant time. */
-export class Filters {
+export class NodeFilters {
   readonly #table: NodeTable
-  readonly #group: Group
+  readonly #group: TaskGroup
   readonly #ports: readonly PortClaim[]
   readonly #drivers: Uint8Array
   readonly #constraints: Uint8Array
   readonly #releases: Uint8Array
-  readonly #rules: readonly Rule[]
+  readonly #rules: readonly ResolvedAffinityRule[]
   readonly #routed: RoutedPlacement | undefined
   readonly #generic: readonly (readonly [kind: string, need: number | 'all'])[]
 
-  constructor(table: NodeTable, group: Group) {
+  constructor(table: NodeTable, group: TaskGroup) {
     this.#table = table
     this.#group = group
     this.#ports = claimsOfTask(group.spec.task)
@@ -70,7 +70,7 @@ export class Filters {
     let sum = 0
     for (let row = 0; row < headroom.length; row++) {
       headroom[row] = 0
-      if (statuses[row] !== status.open || this.#drivers[row] === 0 || this.#constraints[row] !== 0) continue
+      if (statuses[row] !== nodeStatusCodes.open || this.#drivers[row] === 0 || this.#constraints[row] !== 0) continue
       if (this.#releases[row] === 0) continue
       if (this.runtimeBlocker(row) !== undefined) continue
       if (this.volumeElsewhere(row) !== undefined) continue
@@ -94,7 +94,7 @@ export class Filters {
     const { reserve } = this.#group.spec.task
     const { maxPerNode } = this.#group.spec.placement
     if (this.volumeElsewhere(row) !== undefined) return rejectionCode.volume
-    if (table.status[row] !== status.open) return table.status[row]!
+    if (table.status[row] !== nodeStatusCodes.open) return table.status[row]!
     if (this.#drivers[row] === 0) return rejectionCode.driver
     if (this.#constraints[row] !== 0) return rejectionCode.constraint
     if (this.#releases[row] === 0) return rejectionCode.release
@@ -109,13 +109,13 @@ export class Filters {
   }
 
   /** The first rule of affinity that keeps the group off the node. */
-  brokenRule(row: number): Rule | undefined {
-    return this.#rules.find((rule) => breaks(rule, this.#table.nodes[row]!.id))
+  brokenRule(row: number): ResolvedAffinityRule | undefined {
+    return this.#rules.find((rule) => breaksAffinity(rule, this.#table.nodes[row]!.id))
   }
 
   /** Of the generic resources that the group reserves, the one that suffices for the fewest tasks on the node. */
-  scarcest(row: number): Scarcity {
-    const all = this.#generic.map(([kind, need]): Scarcity => {
+  scarcest(row: number): ResourceShortage {
+    const all = this.#generic.map(([kind, need]): ResourceShortage => {
       const { amount, free } = this.#table.generic(row, kind, need)
       return { kind, need, free, tasks: Math.floor(free / amount) }
     })

@@ -6,9 +6,9 @@ import type { ResolvedServiceSpec } from '../model/spec/service.js'
 import { isUnderWay } from '../model/tasks/rollout.js'
 import { isMeantToRun, isTerminal, type Task, wasDisplaced } from '../model/tasks/task.js'
 import type { VolumeOwner } from '../protocol/store/resources/volume/queries.js'
-import type { View } from '../protocol/store/view.js'
+import type { StoreView } from '../protocol/store/view.js'
 
-export interface Group {
+export interface TaskGroup {
   readonly key: string
   readonly service: string
   readonly specVersion: number
@@ -43,7 +43,7 @@ export function countsForSpread(task: Task): boolean {
  * True if a slot never had a node, or its last node is down, drained, removed or no longer suitable. When capacity is scarce these
  * slots wait, and slots that have just freed their own capacity go first.
  */
-export function lacksNode(view: View, tasks: Iterable<Task>): boolean {
+export function lacksNode(view: StoreView, tasks: Iterable<Task>): boolean {
   const last = lastPlaced(tasks)
   if (last === undefined || wasDisplaced(last) || nodeIsLost(view, last)) return true
   const node = view.node(last.node as string)
@@ -52,7 +52,7 @@ export function lacksNode(view: View, tasks: Iterable<Task>): boolean {
 }
 
 /** True if a slot had already lost its capacity when the rollout that is under way began. */
-export function lostCapacityEarlier(view: View, tasks: Iterable<Task>): boolean {
+export function lostCapacityEarlier(view: StoreView, tasks: Iterable<Task>): boolean {
   const last = lastPlaced(tasks)
   if (last === undefined || !isTerminal(last.observed)) return false
   const rollout = view.service(last.service)?.rollout
@@ -60,7 +60,7 @@ export function lostCapacityEarlier(view: View, tasks: Iterable<Task>): boolean 
 }
 
 /** True if the node meets the constraints of the task's own spec or the current spec. The task is then not evicted. */
-export function maySuit(view: View, node: Node, task: Pick<Task, 'service' | 'specVersion'>, specOf: SpecReader): boolean {
+export function maySuit(view: StoreView, node: Node, task: Pick<Task, 'service' | 'specVersion'>, specOf: SpecReader): boolean {
   const constraints = specOf(task)?.placement.constraints ?? []
   if (constraints.length === 0 || meetsConstraints(node, constraints)) return true
   const service = view.service(task.service)
@@ -68,7 +68,7 @@ export function maySuit(view: View, node: Node, task: Pick<Task, 'service' | 'sp
 }
 
 /** True if the task's node is removed, down or drained. Tasks stay on paused and unknown nodes, as in Swarm. */
-export function nodeIsLost(view: View, task: Pick<Task, 'node'>): boolean {
+export function nodeIsLost(view: StoreView, task: Pick<Task, 'node'>): boolean {
   if (task.node === undefined) return false
   const node = view.node(task.node)
   return node === undefined || node.state === 'down' || node.availability === 'drain'
@@ -87,7 +87,7 @@ export function lastPlaced(tasks: Iterable<Task>): Task | undefined {
 export type SpecReader = (task: Pick<Task, 'service' | 'specVersion'>) => ResolvedServiceSpec | undefined
 
 /** A reader of specs for a pass over many tasks: looks each spec up once. */
-export function specReader(view: View): SpecReader {
+export function specReader(view: StoreView): SpecReader {
   const known = new Map<string, Map<number, ResolvedServiceSpec | undefined>>()
   return ({ service, specVersion }) => {
     let versions = known.get(service)

@@ -1,26 +1,26 @@
 /** Keeps the capacity of a renamed service while it has no task, for its successor or for its own return. Pure. */
 
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
-import type { Amounts } from '../model/stacks/release.js'
+import type { ReservedAmounts } from '../model/stacks/release.js'
 import { qualifiedName } from '../model/tenants/namespace.js'
 import { withTasks } from '../protocol/store/resources/release/handover-capacity.js'
-import type { View } from '../protocol/store/view.js'
+import type { StoreView } from '../protocol/store/view.js'
 import type { NodeTable } from './node-table.js'
 import type { PlacementStep } from './step.js'
 
 /** The kept capacity that no task holds, by node. */
-type Unused = Map<string, Amounts>
+type Unused = Map<string, ReservedAmounts>
 
-export class Handovers {
+export class HandoverReservations {
   /** When the first reservation is given up. */
   readonly endsAtMs: number | undefined
   /** By the qualified names of the services that may use it. */
   readonly #reservations = new Map<string, Unused>()
-  readonly #view: View
+  readonly #view: StoreView
   readonly #table: NodeTable
 
   /** Takes the kept capacity from the table's free capacity. */
-  constructor(view: View, table: NodeTable, nowMs: number) {
+  constructor(view: StoreView, table: NodeTable, nowMs: number) {
     this.#view = view
     this.#table = table
     for (const fence of view.stackFences()) {

@@ -5,8 +5,8 @@
  * Source: Docker Swarm's filters and spread strategy; the group kernel on columns is ours.
  * @module
  */
-export { breaks, type Rule, rulesForStaying } from './affinity.js'
-export { Mover } from './even-out.js'
+export { breaksAffinity, type ResolvedAffinityRule, rulesForStaying } from './affinity.js'
+export { TaskMover } from './even-out.js'
 export {
   describeReason,
   type PlacementReason,
@@ -30,6 +30,6 @@ export { bindingsOfPath, tiedTo } from './neighbours.js'
 export { describeQueuePosition, type QueuePosition } from './queue-position.js'
 export { speaksAgainstNode } from './rank.js'
 export { capacityFor, placementBlocker, placementSteps } from './scheduler.js'
-export { awaitsBoot, awaitsNode, isDrawnToNode, isUnresponsive, volumeGiverOf } from './staying.js'
+export { awaitsBoot, awaitsNode, isDrawnToNode, isUnresponsive, volumeGiverOf } from './sticky-placement.js'
 export { couldRun, hasCapacityFor, hasCapacityToReplace } from './suitable.js'
 export { reportKeyOf, volumeOwnersFor } from './volumes.js'

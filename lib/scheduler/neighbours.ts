@@ -11,7 +11,7 @@ import {
   type VolumeOwner,
   volumeOwnerOf,
 } from '../protocol/store/resources/volume/queries.js'
-import type { View } from '../protocol/store/view.js'
+import type { StoreView } from '../protocol/store/view.js'
 
 interface Index {
   readonly version: number
@@ -23,9 +23,9 @@ interface Index {
   readonly tying: readonly Omit<SlotRef, 'slot'>[]
 }
 
-const indexes = new WeakMap<View, Index>()
+const indexes = new WeakMap<StoreView, Index>()
 
-function indexOf(view: View): Index {
+function indexOf(view: StoreView): Index {
   const known = indexes.get(view)
   if (known?.version === view.version) return known
   const paths = new Map<string, string[]>()
@@ -40,13 +40,13 @@ function indexOf(view: View): Index {
 }
 
 /** The bindings that the same slot of any service has for a path. Stand-ins for a removed slot 1 come before its outdated data. */
-export function bindingsOfPath(view: View, name: string): readonly string[] {
+export function bindingsOfPath(view: StoreView, name: string): readonly string[] {
   const [{ paths, later }, key] = [indexOf(view), keyOf(name)]
   return [...(later.has(key) ? standInsFor(view, name) : []), ...(paths.get(key) ?? [])]
 }
 
 /** The binding of the lowest slot of each other service that writes this path. Empty if one of them has its slot 1. */
-function standInsFor(view: View, name: string): readonly string[] {
+function standInsFor(view: StoreView, name: string): readonly string[] {
   const isSamePath = (other: string): boolean => inFirstSlot(other) !== name && keyOf(inFirstSlot(other)) === keyOf(name)
   const lowest = [...view.services()].flatMap(({ id: service, specVersion, spec, parked }) => {
     if (spec.task.mounts === undefined) return []
@@ -69,7 +69,7 @@ export function tiedTo(names: Iterable<string>, sets: readonly (readonly string[
 }
 
 /** The task's named volumes, and those that some service mounts together with them. */
-export function tiedVolumes(view: View, task: SlotRef): ReadonlySet<string> {
+export function tiedVolumes(view: StoreView, task: SlotRef): ReadonlySet<string> {
   const own = dataOfTask(view, task).flatMap(({ name }) => (isPath(name) ? [] : [name]))
   if (own.length === 0) return new Set()
   const sets = indexOf(view).tying.flatMap(({ service, specVersion }) => {
@@ -84,7 +84,7 @@ export function tiedVolumes(view: View, task: SlotRef): ReadonlySet<string> {
  * The owner node of a tied volume, or of the same path in another service. A node that the task's constraints exclude is passed over.
  * @param claimed The owner nodes that the view does not show yet, by `keyOf`.
  */
-export function neighbourOf(view: View, task: SlotRef, claimed?: ReadonlyMap<string, VolumeOwner>): VolumeOwner | undefined {
+export function neighbourOf(view: StoreView, task: SlotRef, claimed?: ReadonlyMap<string, VolumeOwner>): VolumeOwner | undefined {
   const data = dataOfTask(view, task)
   if (data.length === 0) return undefined
   const paths = data.filter(({ name }) => isPath(name))

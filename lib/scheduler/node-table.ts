@@ -3,19 +3,19 @@
 import { nodeLevelOf } from '../model/level.js'
 import { amountOf, type GenericNeeds, ofKind } from '../model/nodes/generic.js'
 import type { Node } from '../model/nodes/node.js'
-import { type Attribute, attributeOf, meets, readConstraints } from '../model/spec/constraints.js'
+import { attributeOf, type ConstraintAttribute, meetsConstraint, readConstraints } from '../model/spec/constraints.js'
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
-import type { Amounts } from '../model/stacks/release.js'
+import type { ReservedAmounts } from '../model/stacks/release.js'
 import { levelOfTask } from '../model/tasks/task-level.js'
 import { namespaceOf } from '../model/tenants/namespace.js'
-import { claimsOfTask, collide, type PortClaim } from '../model/traffic/port.js'
+import { claimsOfTask, type PortClaim, portsCollide } from '../model/traffic/port.js'
 import { RoutedPlacement } from '../protocol/store/resources/routed/queries.js'
-import type { Share } from '../protocol/store/resources/task/task-counts.js'
-import type { View } from '../protocol/store/view.js'
-import { affinitiesOf, affinityKeyOf, type Rule, rulesForPlacing } from './affinity.js'
+import type { NodeVersionTasks } from '../protocol/store/resources/task/task-counts.js'
+import type { StoreView } from '../protocol/store/view.js'
+import { affinitiesOf, affinityKeyOf, type ResolvedAffinityRule, rulesForPlacing } from './affinity.js'
 
 /** Whether a node accepts tasks at all (`open`), or why it does not. */
-export const status = { open: 0, down: 1, unknown: 2, drained: 3, paused: 4, degraded: 5 } as const
+export const nodeStatusCodes = { open: 0, down: 1, unknown: 2, drained: 3, paused: 4, degraded: 5 } as const
 
 /** A fixed port, and the name of the service whose task has it. */
 export interface OccupiedPort extends PortClaim {
@@ -53,16 +53,16 @@ export class NodeTable {
   readonly #generic = new Map<string, Int32Array>()
   /** See `Planned`. Only services with rules of affinity are recorded. */
   readonly #planned = new Map<string, Set<string>>()
-  readonly #view: View
+  readonly #view: StoreView
   readonly #affinities: ReadonlyMap<string, unknown>
   readonly #rows = new Map<string, number>()
   readonly #constraintMasks = new Map<string, Uint8Array>()
   readonly #driverMasks = new Map<string, Uint8Array>()
   readonly #levelMasks = new Map<number, Uint8Array>()
-  readonly #cluster: View['cluster']
+  readonly #cluster: StoreView['cluster']
   readonly #values = new Map<string, Int32Array>()
 
-  constructor(view: View) {
+  constructor(view: StoreView) {
     this.#cluster = view.cluster
     this.#view = view
     this.#affinities = affinitiesOf(view)
@@ -98,7 +98,7 @@ export class NodeTable {
 
   /** Takes tasks that are on a node into account. A stopping task holds its reservation, but does not count for spreading. */
   count(
-    { node, holding, meantToRun }: Pick<Share, 'node' | 'holding' | 'meantToRun'>,
+    { node, holding, meantToRun }: Pick<NodeVersionTasks, 'node' | 'holding' | 'meantToRun'>,
     spec: ResolvedServiceSpec | undefined,
   ): void {
     const row = this.row(node)
@@ -109,7 +109,7 @@ export class NodeTable {
 
   /** Tasks on a node that is down do not count for spreading. They are replaced even though the node may return. */
   isDown(row: number): boolean {
-    return this.status[row] === status.down
+    return this.status[row] === nodeStatusCodes.down
   }
 
   /** Gives `count` tasks of the group to a node. */
@@ -122,7 +122,7 @@ export class NodeTable {
   }
 
   /** Takes capacity from a node without a task, or with -1 gives it back. */
-  withhold(node: string, { cpuNanos = 0, memoryBytes = 0, ...kinds }: Amounts, sign: 1 | -1): void {
+  withhold(node: string, { cpuNanos = 0, memoryBytes = 0, ...kinds }: ReservedAmounts, sign: 1 | -1): void {
     const row = this.row(node)
     if (row === undefined) return
     this.freeCpuNanos[row]! -= sign * cpuNanos
@@ -136,7 +136,7 @@ export class NodeTable {
   }
 
   /** The rules of affinity for a task of this spec, with the assignments of this pass. */
-  rulesFor(spec: ResolvedServiceSpec): readonly Rule[] {
+  rulesFor(spec: ResolvedServiceSpec): readonly ResolvedAffinityRule[] {
     return this.hasAffinities ? rulesForPlacing(this.#view, spec, this.#planned) : []
   }
 
@@ -148,7 +148,7 @@ export class NodeTable {
 
   /** The first of these ports that a task on the node already has. */
   occupiedPort(row: number, claims: readonly PortClaim[]): OccupiedPort | undefined {
-    return this.#ports.get(row)?.find((occupied) => claims.some((claim) => collide(claim, occupied)))
+    return this.#ports.get(row)?.find((occupied) => claims.some((claim) => portsCollide(claim, occupied)))
   }
 
   #take(row: number, { name, task }: ResolvedServiceSpec, count: number): void {
@@ -176,7 +176,7 @@ export class NodeTable {
   }
 
   #isShared(row: number): boolean {
-    return this.status[row] !== status.down && this.status[row] !== status.drained
+    return this.status[row] !== nodeStatusCodes.down && this.status[row] !== nodeStatusCodes.drained
   }
 
   /** Per node 0, or 1 + the index of the first constraint it does not meet. Remembered for the pass. */
@@ -195,7 +195,7 @@ export class NodeTable {
     // Iterate backwards, so that the first unmet constraint wins. Beyond 255 constraints only the reported index is wrong.
     for (const [index, constraint] of [...readConstraints(texts).entries()].reverse()) {
       for (const [row, node] of this.nodes.entries()) {
-        if (typeof constraint === 'string' || !meets(node, constraint)) mask[row] = Math.min(index + 1, 255)
+        if (typeof constraint === 'string' || !meetsConstraint(node, constraint)) mask[row] = Math.min(index + 1, 255)
       }
     }
     return mask
@@ -223,7 +223,7 @@ export class NodeTable {
   }
 
   /** Per node, the index of its attribute value among all distinct values, sorted. Cached for the pass. */
-  valueColumn(attribute: Attribute): Int32Array {
+  valueColumn(attribute: ConstraintAttribute): Int32Array {
     const key = attribute.name === 'label' ? `label ${attribute.label}` : attribute.name
     let column = this.#values.get(key)
     if (column === undefined) {
@@ -237,9 +237,9 @@ export class NodeTable {
 }
 
 function statusOf(node: Node): number {
-  if (node.state === 'down') return status.down
-  if (node.availability === 'drain' || node.shutdownAtMs !== undefined) return status.drained
-  if (node.availability === 'pause') return status.paused
-  if (node.state === 'degraded') return status.degraded
-  return node.state === 'unknown' ? status.unknown : status.open
+  if (node.state === 'down') return nodeStatusCodes.down
+  if (node.availability === 'drain' || node.shutdownAtMs !== undefined) return nodeStatusCodes.drained
+  if (node.availability === 'pause') return nodeStatusCodes.paused
+  if (node.state === 'degraded') return nodeStatusCodes.degraded
+  return node.state === 'unknown' ? nodeStatusCodes.unknown : nodeStatusCodes.open
 }

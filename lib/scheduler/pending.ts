@@ -1,8 +1,8 @@
 /** Finds the groups of tasks that wait for a node. Pure, with a cache. */
 import type { TaskCounts } from '../protocol/store/resources/task/task-counts.js'
-import type { View } from '../protocol/store/view.js'
-import { awaitsPlacement, type Group, groupKeyOf } from './groups.js'
-import { nothing, type PlacementStep, rowsPerStep } from './step.js'
+import type { StoreView } from '../protocol/store/view.js'
+import { awaitsPlacement, groupKeyOf, type TaskGroup } from './groups.js'
+import { emptyPlacementStep, type PlacementStep, rowsPerStep } from './step.js'
 
 interface Pending {
   readonly revision: number
@@ -13,7 +13,7 @@ interface Pending {
   readonly hasReplacements: boolean
 }
 
-export interface PendingGroup extends Group {
+export interface PendingGroup extends TaskGroup {
   /** False if every task of the service that waits is the first of its slot. */
   readonly hasReplacements: boolean
 }
@@ -25,7 +25,7 @@ const known = new WeakMap<TaskCounts, Pending>()
  * Groups are ordered by their service's oldest pending task, then by spec version. No service starves behind a newer service, and
  * equal views give equal plans. Tasks whose spec has just been deleted are skipped.
  */
-export function* pendingGroups(view: View): Generator<PlacementStep, readonly PendingGroup[]> {
+export function* pendingGroups(view: StoreView): Generator<PlacementStep, readonly PendingGroup[]> {
   const services: (readonly [string, Pending])[] = []
   let unbroken = 0
   for (const { id } of [...view.services()]) {
@@ -43,7 +43,7 @@ export function* pendingGroups(view: View): Generator<PlacementStep, readonly Pe
     services.push([id, pending])
     if (++unbroken <= rowsPerStep) continue
     unbroken = 0
-    yield nothing
+    yield emptyPlacementStep
   }
   return services
     .sort(([, a], [, b]) => a.oldest - b.oldest)
@@ -57,7 +57,7 @@ export function* pendingGroups(view: View): Generator<PlacementStep, readonly Pe
     )
 }
 
-function* pendingOf(view: View, service: string, { revision, pending }: TaskCounts): Generator<PlacementStep, Pending> {
+function* pendingOf(view: StoreView, service: string, { revision, pending }: TaskCounts): Generator<PlacementStep, Pending> {
   const found = { revision, oldest: Number.POSITIVE_INFINITY, versions: new Map<number, number[]>(), hasReplacements: false }
   let rows = 0
   for (const slot of pending) {
@@ -68,7 +68,7 @@ function* pendingOf(view: View, service: string, { revision, pending }: TaskCoun
       if (found.versions.get(task.specVersion)?.push(task.handle) === undefined)
         found.versions.set(task.specVersion, [task.handle])
     }
-    if (++rows % rowsPerStep === 0) yield nothing
+    if (++rows % rowsPerStep === 0) yield emptyPlacementStep
   }
   return found
 }

@@ -1,12 +1,18 @@
 /** Places the tasks of a global service. Each task names its node, so the scheduler only checks that the task fits there. Pure. */
-import type { View } from '../protocol/store/view.js'
-import { explain } from './explain.js'
-import type { Filters } from './filters.js'
-import type { Group } from './groups.js'
+import type { StoreView } from '../protocol/store/view.js'
+import { explainPlacement } from './explain.js'
+import type { NodeFilters } from './filters.js'
+import type { TaskGroup } from './groups.js'
 import type { NodeTable } from './node-table.js'
 import type { PlacementStep } from './step.js'
 
-export function placePinned(table: NodeTable, filters: Filters, group: Group, view: View, nowMs: number): PlacementStep {
+export function placePinned(
+  table: NodeTable,
+  filters: NodeFilters,
+  group: TaskGroup,
+  view: StoreView,
+  nowMs: number,
+): PlacementStep {
   filters.fillHeadroom()
   const tasks: number[] = []
   const nodes: string[] = []
@@ -26,6 +32,6 @@ export function placePinned(table: NodeTable, filters: Filters, group: Group, vi
   }
   return {
     ops: tasks.length > 0 ? [{ op: 'tasks.assign', tasks, nodes }] : [],
-    report: rejecting.size > 0 ? explain(table, filters, group, tasks.length, nowMs, rejecting) : undefined,
+    report: rejecting.size > 0 ? explainPlacement(table, filters, group, tasks.length, nowMs, rejecting) : undefined,
   }
 }

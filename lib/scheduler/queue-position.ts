@@ -1,7 +1,7 @@
 /** A pending task's position among those that wait for processors or memory, and how `task why` describes it. Pure. */
 
 /** A service whose tasks wait for capacity. */
-export interface Waiter {
+export interface WaitingService {
   readonly namespace: string
   readonly service: string
   readonly priority: number
@@ -11,19 +11,19 @@ export interface Waiter {
 }
 
 export interface QueuePosition {
-  readonly own: Waiter
+  readonly own: WaitingService
   /** The first `aheadNamedMax` of the `aheadCount` services that get capacity earlier. */
-  readonly ahead: readonly Waiter[]
+  readonly ahead: readonly WaitingService[]
   readonly aheadCount: number
   /** The namespace that holds the largest share. */
-  readonly largest: Pick<Waiter, 'namespace' | 'share'>
+  readonly largest: Pick<WaitingService, 'namespace' | 'share'>
 }
 
 export const aheadNamedMax = 3
 
 /** @param seesAll False for a caller who may learn no name and no number of another namespace. */
 export function describeQueuePosition({ own, ahead, aheadCount, largest }: QueuePosition, seesAll: boolean): string {
-  const isSeen = ({ namespace }: Pick<Waiter, 'namespace'>): boolean => seesAll || namespace === own.namespace
+  const isSeen = ({ namespace }: Pick<WaitingService, 'namespace'>): boolean => seesAll || namespace === own.namespace
   const names = ahead.map((other) => {
     if (!isSeen(other)) return `tasks of another namespace (${causeOf(other, own)})`
     const name = other.namespace === own.namespace ? other.service : `${other.service} of namespace ${other.namespace}`
@@ -37,7 +37,7 @@ export function describeQueuePosition({ own, ahead, aheadCount, largest }: Queue
   return `${position}, with priority ${own.priority}; ${shareText}; no task is stopped for it, and smaller tasks that fit go first`
 }
 
-function causeOf(other: Waiter, own: Waiter): string {
+function causeOf(other: WaitingService, own: WaitingService): string {
   if (other.priority > own.priority) return 'higher priority'
   return other.share / other.weight < own.share / own.weight ? 'smaller share' : 'waiting longer'
 }

@@ -4,7 +4,7 @@
  * rank.
  */
 import { endedWithNode, ranAtMostMs, settledMs, type Task } from '../model/tasks/task.js'
-import type { Group } from './groups.js'
+import type { TaskGroup } from './groups.js'
 import type { NodeTable } from './node-table.js'
 import { rejectedByNode } from './suitable.js'
 
@@ -25,7 +25,7 @@ export function isLightPenalty(penalty: number): boolean {
 }
 
 /** Fills `table.penalty` for a group from its service's tasks: 0 for a node that has not failed. */
-export function fillPenalty(table: NodeTable, group: Group, tasksOfService: Iterable<Task>, nowMs: number): void {
+export function fillPenalty(table: NodeTable, group: TaskGroup, tasksOfService: Iterable<Task>, nowMs: number): void {
   const { penalty } = table
   penalty.fill(0)
   const rejections = new Set<number>()
@@ -53,7 +53,7 @@ export function penaliseStalled({ nodes, penalty }: NodeTable): void {
 }
 
 /** The failures of this spec version that penalise a node, newest first, back to the first long gap between failures. */
-function latestFailures({ specVersion, spec }: Group, tasksOfService: Iterable<Task>, nowMs: number): readonly Task[] {
+function latestFailures({ specVersion, spec }: TaskGroup, tasksOfService: Iterable<Task>, nowMs: number): readonly Task[] {
   const failures: Task[] = []
   for (const task of tasksOfService) if (task.specVersion === specVersion && speaksAgainstNode(task)) failures.push(task)
   failures.sort((a, b) => b.observedAtMs - a.observedAtMs)

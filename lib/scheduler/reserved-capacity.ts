@@ -5,15 +5,15 @@ import { isMeantToRun, isTerminal, type Task } from '../model/tasks/task.js'
 import { stopOf } from '../protocol/store/resources/service/stopped.js'
 import { usesData } from '../protocol/store/resources/transfer/queries.js'
 import { followsData, volumeOwnerOf } from '../protocol/store/resources/volume/queries.js'
-import type { View } from '../protocol/store/view.js'
-import { type Group, holdsResources, isInService } from './groups.js'
-import { nothing, type PlacementStep, rowsPerStep } from './step.js'
+import type { StoreView } from '../protocol/store/view.js'
+import { holdsResources, isInService, type TaskGroup } from './groups.js'
+import { emptyPlacementStep, type PlacementStep, rowsPerStep } from './step.js'
 
 /** The orchestrator creates a delayed replacement within this time after it is due. */
 const replacingMs = 1_000
 
 /** The ended tasks whose slots the orchestrator has yet to fill. Meanwhile a pending task must not take their capacity. */
-export function* unreplacedTasks(view: View, nowMs: number): Generator<PlacementStep, readonly Task[]> {
+export function* unreplacedTasks(view: StoreView, nowMs: number): Generator<PlacementStep, readonly Task[]> {
   const unreplaced: Task[] = []
   let rows = 0
   for (const service of [...view.services()]) {
@@ -25,7 +25,7 @@ export function* unreplacedTasks(view: View, nowMs: number): Generator<Placement
       const tasks = [...view.tasksOfSlot(id, slot)]
       for (const task of tasks)
         if (awaitsReplacement(task, tasks, nowMs) && isInService(view.node(task.node ?? ''))) unreplaced.push(task)
-      if (++rows % rowsPerStep === 0) yield nothing
+      if (++rows % rowsPerStep === 0) yield emptyPlacementStep
     }
   }
   return unreplaced
@@ -46,9 +46,9 @@ export class ReservedCapacity {
   readonly released = new Set<number>()
   /** The unreplaced tasks, and the successors that a transfer still holds, by node and slot. */
   readonly #held = new Map<string, Map<string, Task>>()
-  readonly #view: View
+  readonly #view: StoreView
 
-  constructor(view: View, groups: readonly Group[], unreplaced: readonly Task[]) {
+  constructor(view: StoreView, groups: readonly TaskGroup[], unreplaced: readonly Task[]) {
     this.#view = view
     for (const task of unreplaced) if (task.node !== undefined) this.#hold(task.node, task)
     const transfers = [...view.transfers()].filter(({ kind }) => kind !== 'copy')

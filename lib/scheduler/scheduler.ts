@@ -7,28 +7,36 @@ import { readSpread } from '../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import type { Op } from '../protocol/store/command.js'
 import { sharesOf, type TaskCounts } from '../protocol/store/resources/task/task-counts.js'
-import type { View } from '../protocol/store/view.js'
-import { packer } from './binpack.js'
-import { explain, type PlacementReport } from './explain.js'
+import type { StoreView } from '../protocol/store/view.js'
+import { binPacker } from './binpack.js'
+import { explainPlacement, type PlacementReport } from './explain.js'
 import { FairQueue, priorityOf } from './fair-queue.js'
-import { Filters } from './filters.js'
-import { awaitsPlacement, countsForSpread, type Group, groupKeyOf, lacksNode, lostCapacityEarlier, specReader } from './groups.js'
-import { Handovers } from './handover.js'
-import { NodeTable, status } from './node-table.js'
+import { NodeFilters } from './filters.js'
+import {
+  awaitsPlacement,
+  countsForSpread,
+  groupKeyOf,
+  lacksNode,
+  lostCapacityEarlier,
+  specReader,
+  type TaskGroup,
+} from './groups.js'
+import { HandoverReservations } from './handover.js'
+import { NodeTable, nodeStatusCodes } from './node-table.js'
 import { pendingGroups } from './pending.js'
 import { placePinned } from './pinned.js'
 import { fillPenalty, penaliseStalled } from './rank.js'
 import { ReservedCapacity, unreplacedTasks } from './reserved-capacity.js'
-import { spread } from './spread.js'
-import { placeStaying } from './staying.js'
-import { nothing, type PlacementStep, rowsPerStep } from './step.js'
+import { spreadTasks } from './spread.js'
+import { emptyPlacementStep, type PlacementStep, rowsPerStep } from './step.js'
+import { placeStaying } from './sticky-placement.js'
 import { VolumePlacer } from './volumes.js'
 
 /**
  * Yields some read-only steps, then one step per group. Nodes and free resources are read once and then updated only with this
  * plan's assignments. The store catches nodes that were lost meanwhile, and the next plan finds capacity that was freed.
  */
-export function* placementSteps(view: View, nowMs: number): Generator<PlacementStep, void> {
+export function* placementSteps(view: StoreView, nowMs: number): Generator<PlacementStep, void> {
   const groups = yield* pendingGroups(view)
   if (groups.length === 0) return
 
@@ -45,13 +53,13 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
     for (const task of reserved.on(id)) table.count({ node: id, holding: 1, meantToRun: 0 }, specOf(task))
     if (++rows > rowsPerStep) {
       rows = 0
-      yield nothing
+      yield emptyPlacementStep
     }
   }
   // Place replacements first. On a full cluster, another service must not take the capacity that an update or crash briefly frees.
-  const [foremost, first, then]: [Group[], Group[], Group[]] = [[], [], []]
+  const [foremost, first, then]: [TaskGroup[], TaskGroup[], TaskGroup[]] = [[], [], []]
   // A follower comes after the service that it runs with.
-  const follows = ({ service }: Group): number => Number(view.service(service)?.spec.placement?.with !== undefined)
+  const follows = ({ service }: TaskGroup): number => Number(view.service(service)?.spec.placement?.with !== undefined)
   for (const group of table.hasAffinities ? groups.toSorted((a, b) => follows(a) - follows(b)) : groups) {
     if (!group.hasReplacements) {
       then.push(group)
@@ -68,7 +76,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
       else replacing.push(handle)
       if (++rows > rowsPerStep) {
         rows = 0
-        yield nothing
+        yield emptyPlacementStep
       }
     }
     if (released.length > 0) foremost.push({ ...group, tasks: released })
@@ -76,14 +84,14 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
     if (waiting.length > 0) first.push({ ...group, tasks: waiting })
     if (nodeless.length > 0) then.push({ ...group, tasks: nodeless })
   }
-  const handovers = new Handovers(view, table, nowMs)
-  if (handovers.endsAtMs !== undefined) yield { ...nothing, wakeAtMs: handovers.endsAtMs }
+  const handovers = new HandoverReservations(view, table, nowMs)
+  if (handovers.endsAtMs !== undefined) yield { ...emptyPlacementStep, wakeAtMs: handovers.endsAtMs }
   const placer = new VolumePlacer(view, (group) => handovers.lend(group.spec, () => place(table, group, view, nowMs)))
   /** The tasks per node of services that get another turn. The view may not show this pass's assignments yet. */
   const counts = new Map<string, Int32Array>()
   const isFair = view.namespaceCount() > 0 || then.some((group) => priorityOf(view, group) !== 0)
   let last: { readonly service: string; readonly mayReturn: boolean } | undefined
-  const placeGroup = (group: Group, mayReturn: boolean): Iterable<PlacementStep> => {
+  const placeGroup = (group: TaskGroup, mayReturn: boolean): Iterable<PlacementStep> => {
     const { service } = group
     if (service !== last?.service) {
       if (last?.mayReturn) counts.set(last.service, table.ofService.slice())
@@ -102,18 +110,18 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
 }
 
 /** Explains why no node can take another task of the service's current spec. Undefined if some node can. */
-export function placementBlocker(view: View, { id, specVersion }: Service, nowMs = 0): PlacementReport | undefined {
+export function placementBlocker(view: StoreView, { id, specVersion }: Service, nowMs = 0): PlacementReport | undefined {
   const spec = view.spec(id, specVersion)
   if (spec === undefined) return undefined
   const table = tableFor(view, id)
-  const group: Group = { key: groupKeyOf({ service: id, specVersion }), service: id, specVersion, spec, tasks: [0] }
-  const filters = new Filters(table, group)
-  return filters.fillHeadroom() > 0 ? undefined : explain(table, filters, group, 0, nowMs)
+  const group: TaskGroup = { key: groupKeyOf({ service: id, specVersion }), service: id, specVersion, spec, tasks: [0] }
+  const filters = new NodeFilters(table, group)
+  return filters.fillHeadroom() > 0 ? undefined : explainPlacement(table, filters, group, 0, nowMs)
 }
 
 /** How many more tasks of this spec would fit, at most `count` per node, if one node took tasks again or took none. */
 export function capacityFor(
-  view: View,
+  view: StoreView,
   service: string,
   spec: ResolvedServiceSpec,
   count: number,
@@ -121,13 +129,13 @@ export function capacityFor(
 ): number {
   const table = tableFor(view, service)
   for (const [row, { id }] of table.nodes.entries()) {
-    if (id === opened) table.status[row] = status.open
-    if (id === closed) table.status[row] = status.drained
+    if (id === opened) table.status[row] = nodeStatusCodes.open
+    if (id === closed) table.status[row] = nodeStatusCodes.drained
   }
-  return new Filters(table, { key: '', service, specVersion: 0, spec, tasks: new Array<number>(count) }).fillHeadroom()
+  return new NodeFilters(table, { key: '', service, specVersion: 0, spec, tasks: new Array<number>(count) }).fillHeadroom()
 }
 
-export function tableFor(view: View, service: string): NodeTable {
+export function tableFor(view: StoreView, service: string): NodeTable {
   const table = new NodeTable(view)
   const specOf = specReader(view)
   for (const node of table.nodes) for (const share of view.sharesOfNode(node.id)) table.count(share, specOf(share))
@@ -139,7 +147,7 @@ export function tableFor(view: View, service: string): NodeTable {
  * A task that has a successor does not count for spreading. Otherwise successors would avoid their own nodes, and an update would
  * leave the service unevenly spread. With `maxPerNode` both tasks count, because that limit holds at all times.
  */
-function discountIncumbents(table: NodeTable, view: View, { service, spec }: Group): void {
+function discountIncumbents(table: NodeTable, view: StoreView, { service, spec }: TaskGroup): void {
   if (spec.placement.maxPerNode > 0 || view.runningOfService(service).size === 0) return
   for (const slot of view.taskCounts(service).eventful) {
     const live = [...view.tasksOfSlot(service, slot)].filter((task) => countsForSpread(task) || awaitsPlacement(task))
@@ -158,39 +166,39 @@ export function countService(table: NodeTable, taskCounts: TaskCounts): void {
   }
 }
 
-function place(table: NodeTable, group: Group, view: View, nowMs: number): PlacementStep {
-  if (group.spec.mode.isGlobal) return placePinned(table, new Filters(table, group), group, view, nowMs)
+function place(table: NodeTable, group: TaskGroup, view: StoreView, nowMs: number): PlacementStep {
+  if (group.spec.mode.isGlobal) return placePinned(table, new NodeFilters(table, group), group, view, nowMs)
   const { tasks, nodes, others } = placeStaying(table, group, view, nowMs)
-  const step = others.length === 0 ? nothing : placeAnywhere(table, { ...group, tasks: others }, view, nowMs)
+  const step = others.length === 0 ? emptyPlacementStep : placeAnywhere(table, { ...group, tasks: others }, view, nowMs)
   return tasks.length === 0 ? step : { ...step, ops: [{ op: 'tasks.assign', tasks, nodes }, ...step.ops] }
 }
 
-function placeAnywhere(table: NodeTable, group: Group, view: View, nowMs: number): PlacementStep {
-  const filters = new Filters(table, group)
+function placeAnywhere(table: NodeTable, group: TaskGroup, view: StoreView, nowMs: number): PlacementStep {
+  const filters = new NodeFilters(table, group)
   const placeable = Math.min(group.tasks.length, filters.fillHeadroom())
   if (placeable > 0) {
     fillPenalty(table, group, group.owners === undefined ? view.taskCounts(group.service).failures : [], nowMs)
     penaliseStalled(table)
     const preferences = readSpread(group.spec.placement.spread).map((attribute) => table.valueColumn(attribute))
-    spread(
+    spreadTasks(
       table,
       preferences,
       placeable,
-      group.spec.placement.strategy === 'binpack' ? packer(group.spec.task.reserve) : undefined,
+      group.spec.placement.strategy === 'binpack' ? binPacker(group.spec.task.reserve) : undefined,
     )
   }
   const nodes = placeable > 0 ? handOut(table, group) : []
   const op: Op = { op: 'tasks.assign', tasks: group.tasks.slice(0, nodes.length), nodes }
   return {
     ops: nodes.length > 0 ? [op] : [],
-    report: nodes.length < group.tasks.length ? explain(table, filters, group, nodes.length, nowMs) : undefined,
+    report: nodes.length < group.tasks.length ? explainPlacement(table, filters, group, nodes.length, nowMs) : undefined,
   }
 }
 
 /**
  * Commits `table.assigned` to the table and returns a node for each task, round-robin so that adjacent slots get different nodes.
  */
-function handOut(table: NodeTable, group: Group): string[] {
+function handOut(table: NodeTable, group: TaskGroup): string[] {
   const ids: string[] = []
   let open: { readonly row: number; left: number }[] = []
   for (let row = 0; row < table.assigned.length; row++) {

@@ -60,7 +60,7 @@ function needed({ level, headroom }: Pick<Candidates, 'level' | 'headroom'>, lin
  * @param preferences Per spread preference the column of value ranks, outermost first.
  * @param leaf Distributes tasks among the nodes that agree in all preferences.
  */
-export function spread(table: NodeTable, preferences: readonly Int32Array[], count: number, leaf = fillLeaf): void {
+export function spreadTasks(table: NodeTable, preferences: readonly Int32Array[], count: number, leaf = fillLeaf): void {
   table.assigned.fill(0)
   const penalties = penaltiesWithHeadroom(table)
   if (penalties.length <= 1) {

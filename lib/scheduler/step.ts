@@ -10,7 +10,7 @@ export interface PlacementStep {
   readonly wakeAtMs?: number
 }
 
-export const nothing: PlacementStep = { ops: [], report: undefined }
+export const emptyPlacementStep: PlacementStep = { ops: [], report: undefined }
 
 /** Rows examined between two steps while reading the view: well under a millisecond. */
 export const rowsPerStep = 2_000

@@ -4,20 +4,20 @@ import { driverBlocker } from '../model/nodes/driver-status.js'
 import { scarceKindOf } from '../model/nodes/generic.js'
 import type { Node } from '../model/nodes/node.js'
 import { meetsConstraints } from '../model/spec/constraints.js'
-import { addResources, fits, noResources } from '../model/spec/resources.js'
+import { addResources, noResources, resourcesFit } from '../model/spec/resources.js'
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import { type Task, wasDisplaced } from '../model/tasks/task.js'
-import { claimsOfTask, collide } from '../model/traffic/port.js'
+import { claimsOfTask, portsCollide } from '../model/traffic/port.js'
 import { RoutedPlacement, routedNetworksOf, routingBlocker } from '../protocol/store/resources/routed/queries.js'
-import type { View } from '../protocol/store/view.js'
-import { breaks, type Rule, rulesForPlacing } from './affinity.js'
+import type { StoreView } from '../protocol/store/view.js'
+import { breaksAffinity, type ResolvedAffinityRule, rulesForPlacing } from './affinity.js'
 import { countsForSpread, holdsResources } from './groups.js'
 
 /** True when the node takes tasks, offers the driver, meets the constraints, and is large enough. */
-export function couldRun(view: View, node: Node, { task, placement }: ResolvedServiceSpec): boolean {
+export function couldRun(view: StoreView, node: Node, { task, placement }: ResolvedServiceSpec): boolean {
   if (node.state !== 'ready' || node.availability !== 'active' || node.description === undefined) return false
   if (node.shutdownAtMs !== undefined) return false
-  if (!node.description.drivers.includes(task.driver) || !fits(task.reserve, node.description.resources)) return false
+  if (!node.description.drivers.includes(task.driver) || !resourcesFit(task.reserve, node.description.resources)) return false
   if (task.reserve.generic && scarceKindOf(node.description.generic, [[task.reserve.generic, 1]]) !== undefined) return false
   if (routedNetworksOf(view, task).some((network) => routingBlocker(view, node, network) !== undefined)) return false
   return driverBlocker(node, task) === undefined && meetsConstraints(node, placement.constraints)
@@ -29,10 +29,10 @@ export function rejectedByNode(task: Task): boolean {
 }
 
 /** Returns true for a task that will not be replaced or removed. Only such tasks count against `maxPerNode`. */
-export type Stays = (task: Task) => boolean
+export type TaskStaysPredicate = (task: Task) => boolean
 
 /** True if some node has capacity for one more task of this spec. */
-export function hasCapacityFor(view: View, service: Service, spec: ResolvedServiceSpec, stays: Stays): boolean {
+export function hasCapacityFor(view: StoreView, service: Service, spec: ResolvedServiceSpec, stays: TaskStaysPredicate): boolean {
   const rules = rulesForPlacing(view, spec)
   for (const node of view.nodes())
     if (!node.isStalled && obeys(node, rules) && hasCapacity(view, node, service, spec, stays)) return true
@@ -41,21 +41,28 @@ export function hasCapacityFor(view: View, service: Service, spec: ResolvedServi
 
 /** True when the task's own node has capacity for another of the service once the task is stopped. */
 export function hasCapacityToReplace(
-  view: View,
+  view: StoreView,
   service: Service,
   spec: ResolvedServiceSpec,
   replaced: Task,
-  stays: Stays,
+  stays: TaskStaysPredicate,
 ): boolean {
   const node = replaced.node === undefined ? undefined : view.node(replaced.node)
   return node !== undefined && obeys(node, rulesForPlacing(view, spec)) && hasCapacity(view, node, service, spec, stays, replaced)
 }
 
-function obeys({ id }: Node, rules: readonly Rule[]): boolean {
-  return !rules.some((rule) => breaks(rule, id))
+function obeys({ id }: Node, rules: readonly ResolvedAffinityRule[]): boolean {
+  return !rules.some((rule) => breaksAffinity(rule, id))
 }
 
-function hasCapacity(view: View, node: Node, { id }: Service, spec: ResolvedServiceSpec, stays: Stays, without?: Task): boolean {
+function hasCapacity(
+  view: StoreView,
+  node: Node,
+  { id }: Service,
+  spec: ResolvedServiceSpec,
+  stays: TaskStaysPredicate,
+  without?: Task,
+): boolean {
   if (!couldRun(view, node, spec) || hasPortTaken(view, node, spec, without)) return false
   if (RoutedPlacement.of(view, spec.task)?.blocker(node, without?.addresses) !== undefined) return false
   const { maxPerNode } = spec.placement
@@ -73,21 +80,21 @@ function hasCapacity(view: View, node: Node, { id }: Service, spec: ResolvedServ
   const counts = (task: Task): boolean => task.service === id && task !== without && countsForSpread(task) && stays(task)
   const ofService = maxPerNode === 0 ? 0 : [...view.tasksOfNode(node.id)].filter(counts).length
   const capacity = node.description?.resources ?? noResources
-  return fits(addResources(reserved, reserve), capacity) && (maxPerNode === 0 || ofService < maxPerNode)
+  return resourcesFit(addResources(reserved, reserve), capacity) && (maxPerNode === 0 || ofService < maxPerNode)
 }
 
-function hasPortTaken(view: View, node: Node, spec: ResolvedServiceSpec, without: Task | undefined): boolean {
+function hasPortTaken(view: StoreView, node: Node, spec: ResolvedServiceSpec, without: Task | undefined): boolean {
   const needed = claimsOfTask(spec.task)
   if (needed.length === 0) return false
   for (const [task] of holdersOn(view, node, without)) {
-    if (claimsOfTask(task).some((each) => needed.some((claim) => collide(claim, each)))) return true
+    if (claimsOfTask(task).some((each) => needed.some((claim) => portsCollide(claim, each)))) return true
   }
   return false
 }
 
 /** The templates of the node's unfinished tasks, each with its number of tasks. */
 function* holdersOn(
-  view: View,
+  view: StoreView,
   node: Node,
   without: Task | undefined,
 ): Generator<readonly [ResolvedServiceSpec['task'], number]> {

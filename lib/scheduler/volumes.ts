@@ -12,18 +12,18 @@ import {
   volumeOwnerOf,
   volumeOwnersOfTask,
 } from '../protocol/store/resources/volume/queries.js'
-import type { View } from '../protocol/store/view.js'
-import { type Group, groupKeyOf } from './groups.js'
+import type { StoreView } from '../protocol/store/view.js'
+import { groupKeyOf, type TaskGroup } from './groups.js'
 import { neighbourOf, tiedVolumes } from './neighbours.js'
 import type { PlacementStep } from './step.js'
 
 /** The key of the report that explains a pending task. Slots with different volumes wait for different reasons. */
-export function reportKeyOf(view: View, task: Task): string {
+export function reportKeyOf(view: StoreView, task: Task): string {
   return keyWith(groupKeyOf(task), volumeOwnersFor(view, task))
 }
 
 /** The owner nodes that decide where a task runs: those of its own bindings, or else a neighbour's. */
-export function volumeOwnersFor(view: View, task: Task): readonly VolumeOwner[] {
+export function volumeOwnersFor(view: StoreView, task: Task): readonly VolumeOwner[] {
   const own = volumeOwnersOfTask(view, task)
   return own.length > 0 ? own : [neighbourOf(view, task) ?? []].flat()
 }
@@ -34,17 +34,17 @@ function keyWith(groupKey: string, owners: readonly VolumeOwner[]): string {
 
 /** Splits groups by volume during one pass. */
 export class VolumePlacer {
-  readonly #view: View
-  readonly #place: (group: Group) => PlacementStep
+  readonly #view: StoreView
+  readonly #place: (group: TaskGroup) => PlacementStep
   /** The volumes that this pass has bound, by name and by `keyOf`. The view shows them only after the assignments are applied. */
   readonly #claimed = new Map<string, VolumeOwner>()
 
-  constructor(view: View, place: (group: Group) => PlacementStep) {
+  constructor(view: StoreView, place: (group: TaskGroup) => PlacementStep) {
     this.#view = view
     this.#place = place
   }
 
-  *place(inputGroup: Group): Generator<PlacementStep, void> {
+  *place(inputGroup: TaskGroup): Generator<PlacementStep, void> {
     const isDue = (task: Task | undefined): boolean => task === undefined || placementHold(this.#view, task) === undefined
     const mayBeHeld = this.#view.cluster?.rebuild !== undefined || modeOfService(inputGroup.spec) === 'compose'
     const all = mayBeHeld ? { ...inputGroup, tasks: inputGroup.tasks.filter((each) => isDue(this.#view.task(each))) } : inputGroup
@@ -66,7 +66,7 @@ export class VolumePlacer {
   }
 
   /** Places the tasks that have a bound volume, and returns the others. */
-  *#placeBound(group: Group): Generator<PlacementStep, readonly number[]> {
+  *#placeBound(group: TaskGroup): Generator<PlacementStep, readonly number[]> {
     const parts = new Map<string, number[]>()
     for (const handle of group.tasks) {
       const key = keyWith(group.key, this.#ownersOf(handle))
@@ -80,7 +80,7 @@ export class VolumePlacer {
     return rest.length === group.tasks.length ? rest : yield* this.#placeBound({ ...group, tasks: rest })
   }
 
-  #placeAndClaim(group: Group): PlacementStep {
+  #placeAndClaim(group: TaskGroup): PlacementStep {
     const step = this.#place(group)
     for (const op of step.ops) {
       if (op.op !== 'tasks.assign') continue

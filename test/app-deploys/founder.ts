@@ -1,12 +1,12 @@
 /** Drives the real Paxos core and probes of one instance, as `Bootstrap` does. */
 import {
-  type Effects,
+  type AcceptorState,
   FoundingCore,
-  type FoundingMemory,
+  type PaxosEffects,
+  type PaxosRequest,
   type PaxosResponse,
-  type Question,
 } from '../../lib/peer/founding/paxos.js'
-import { Probes, unreachableMs } from '../../lib/peer/founding/probes.js'
+import { JoinProbes, unreachableMs } from '../../lib/peer/founding/probes.js'
 import type { Instance } from './instance.js'
 import { Cluster } from './replica.js'
 
@@ -14,7 +14,7 @@ export class Founder {
   readonly #host: Instance
   readonly #expect: number
   readonly #core: FoundingCore<Cluster>
-  readonly #probes = new Probes()
+  readonly #probes = new JoinProbes()
   /** The deadlines of the calls in flight. */
   readonly #calls = new Map<string, number>()
   #savedAtMs = 0
@@ -38,13 +38,13 @@ export class Founder {
     this.#carryOut(this.#core.tick(sim.now, this.#probes.mayBootstrap(sim.now)))
   }
 
-  handleRequest(question: Question<Cluster>, reply: (response: PaxosResponse<Cluster>) => void): void {
+  handleRequest(question: PaxosRequest<Cluster>, reply: (response: PaxosResponse<Cluster>) => void): void {
     const { answer, memory } = this.#core.handleRequest(question, this.#probes.mayBootstrap(this.#host.sim.now))
     if (question.type === 'hello') reply(answer)
     else this.#save(memory, () => reply(answer))
   }
 
-  #request(address: string, question: Question<Cluster>): void {
+  #request(address: string, question: PaxosRequest<Cluster>): void {
     const [host, { sim }, id, call] = [this.#host, this.#host, Number(address), `${question.type} ${address}`]
     if (id === host.id) {
       this.handleRequest(question, (response) => this.#onResponse(host, response))
@@ -76,7 +76,7 @@ export class Founder {
     this.#carryOut(this.#core.onResponse(attendeeOf(from), response, from.sim.now))
   }
 
-  #carryOut({ memory, request, make, outcome }: Effects<Cluster>): void {
+  #carryOut({ memory, request, make, outcome }: PaxosEffects<Cluster>): void {
     const { sim } = this.#host
     this.#save(memory, () => {
       if (this.#host.founder !== this) return
@@ -88,7 +88,7 @@ export class Founder {
     })
   }
 
-  #save(memory: FoundingMemory<Cluster> | undefined, then: () => void): void {
+  #save(memory: AcceptorState<Cluster> | undefined, then: () => void): void {
     const { sim, disk } = this.#host
     this.#savedAtMs = Math.max(this.#savedAtMs, sim.now) + (memory === undefined ? 0 : sim.saveMs)
     this.#host.after(this.#savedAtMs - sim.now, () => {

@@ -4,7 +4,7 @@ import { announcesStop, settleWithinMs } from '../../lib/control/manager/members
 import { describeQuorumLoss, type QuorumLoss, reportLossEveryMs } from '../../lib/control/manager/members/quorum-loss.js'
 import { awaitsDemotion, planSuccession, successorOf } from '../../lib/control/manager/members/succession.js'
 import { isVoteSettled } from '../../lib/control/manager/members/votes.js'
-import { Duplicates, probeEveryMs } from '../../lib/model/nodes/duplicates.js'
+import { DuplicatePeers, probeEveryMs } from '../../lib/model/nodes/duplicates.js'
 import { Founder } from './founder.js'
 import { type Cluster, Replica, recordOf } from './replica.js'
 import { type Disk, type PlatformSimulation, tickMs } from './simulation.js'
@@ -25,7 +25,7 @@ export class Instance {
   readonly disk: Disk
   readonly id: number
   readonly level: number
-  readonly duplicates = new Duplicates()
+  readonly duplicates = new DuplicatePeers()
   network: number
   phase: 'joining' | 'settling' | 'running' | 'draining' | 'departing' = 'joining'
   exitedAtMs = Number.POSITIVE_INFINITY

@@ -23,7 +23,7 @@ import {
   type Ready,
 } from '../../lib/raft/core/index.js'
 import { roleOf } from '../../lib/raft/runner/role-events.js'
-import { Contacts, type RaftRunnerStatus } from '../../lib/raft/runner/status.js'
+import { LastContacts, type RaftRunnerStatus } from '../../lib/raft/runner/status.js'
 import type { Instance } from './instance.js'
 import { type Disk, electionTicks, tickMs } from './simulation.js'
 
@@ -77,7 +77,7 @@ export class Replica {
   readonly #host: Instance
   readonly #node: RawNode
   readonly #storage: MemoryStorage
-  readonly #contacts = new Contacts()
+  readonly #contacts = new LastContacts()
   #controller: VoterController | undefined
   #appliedTerm = 0
   #stepIndex = 0

@@ -1,7 +1,7 @@
 /** The simulated platform: time, the network, DNS and disks. */
 import { type Random, randomBelow, seededRandom } from '../../lib/base/random.js'
 import { EventQueue } from '../../lib/lab/sim/event-queue.js'
-import type { FoundingMemory } from '../../lib/peer/founding/paxos.js'
+import type { AcceptorState } from '../../lib/peer/founding/paxos.js'
 import type { MemoryStorage } from '../../lib/raft/core/index.js'
 import type { Instance } from './instance.js'
 import type { Cluster } from './replica.js'
@@ -13,7 +13,7 @@ export interface Disk {
   /** The node's id, which is also its Raft id. */
   readonly id: number
   readonly isEphemeral: boolean
-  memory?: FoundingMemory<Cluster>
+  memory?: AcceptorState<Cluster>
   log?: { readonly cluster: Cluster; readonly storage: MemoryStorage }
 }
 

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import t from 'tap'
 import { stderrLogger } from '../../lib/base/loggers.js'
-import { missingLabels, unheeded } from '../../lib/peer/joining/restart-options.js'
+import { describeIgnoredOptions, missingLabels } from '../../lib/peer/joining/restart-options.js'
 
 t.test('without a logger warnings and errors go to stderr, one line each, and never a flood', (t) => {
   const lines: string[] = []
@@ -49,10 +49,13 @@ t.test('a restart applies changed labels and names the ignored options', (t) => 
   t.strictSame(missingLabels({ zone: 'eu', disk: 'ssd' }, { labels: { zone: 'us', disk: 'ssd', own: 'x' } }), { zone: 'eu' })
   const options = { name: 'm2', isNamed: true, labels: {}, availability: 'drain', isAvailabilityExplicit: true } as const
   t.match(
-    unheeded(options, { name: 'm1', availability: 'pause' }).join('; '),
+    describeIgnoredOptions(options, { name: 'm1', availability: 'pause' }).join('; '),
     /name: it stays m1; availability: it is pause; use/,
   )
-  t.strictSame(unheeded(options, { name: 'm2', availability: 'drain' }), [])
-  t.strictSame(unheeded({ ...options, isNamed: false, isAvailabilityExplicit: false }, { name: 'm1', availability: 'pause' }), [])
+  t.strictSame(describeIgnoredOptions(options, { name: 'm2', availability: 'drain' }), [])
+  t.strictSame(
+    describeIgnoredOptions({ ...options, isNamed: false, isAvailabilityExplicit: false }, { name: 'm1', availability: 'pause' }),
+    [],
+  )
   t.end()
 })

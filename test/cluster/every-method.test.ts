@@ -12,7 +12,7 @@ import { ManagerSelector } from '../../lib/control/client/connection/manager-sel
 import { createQueue } from '../../lib/features/queues/index.js'
 import { type Change, type Cluster, connect, inlineDriver, type KeyRole } from '../../lib/index.js'
 import { keyRoles } from '../../lib/model/tenants/access-key.js'
-import { type AnyMethod, isStream, methodNames, type Result, traitsOf } from '../../lib/protocol/contract/control.js'
+import { type AnyMethod, isStream, type MethodResult, methodNames, traitsOf } from '../../lib/protocol/contract/control.js'
 import { freePorts } from '../support/ports.js'
 import { sampleOf } from './method-samples.js'
 import { startPeer } from './support.js'
@@ -110,7 +110,7 @@ async function attempt(caller: LinkCaller, method: AnyMethod, params: unknown, n
       const head = { requestId: randomUUID(), deadlineMs: 30_000, namespace }
       const response = await caller.call(method, params as never, head)
       // The trail also has these attempts, with the names that they have sent.
-      const ofOthers = () => (response as Result<'audit.list'>).items.filter(({ by }) => !by.startsWith('key shop/'))
+      const ofOthers = () => (response as MethodResult<'audit.list'>).items.filter(({ by }) => !by.startsWith('key shop/'))
       return { code: 'answered', text: format(method === 'audit.list' ? ofOthers() : response) }
     }
     for await (const item of caller.stream(method, params as never, undefined, { namespace }))

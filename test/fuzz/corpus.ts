@@ -7,10 +7,10 @@ import { channels, encode, framesOf } from '../../lib/base/wire/index.js'
 import { noTraffic, type UsageRow } from '../../lib/model/tasks/usage.js'
 import { encodeGossip, type GossipMessage } from '../../lib/overlay/gossip/messages.js'
 import { encodePacket, type SwimMessage } from '../../lib/overlay/swim/index.js'
-import { Handshake, type Self } from '../../lib/overlay/transport/handshake.js'
+import { Handshake, type LocalEnd } from '../../lib/overlay/transport/handshake.js'
 import { encodeRpc, type RpcMessage } from '../../lib/overlay/transport/rpc-messages.js'
 import type { EndpointRow } from '../../lib/protocol/contract/peers/endpoint-rows.js'
-import type { LoadRow, TaskRow } from '../../lib/protocol/contract/peers/worker-rows.js'
+import type { LoadRow, TaskStatusRow } from '../../lib/protocol/contract/peers/worker-rows.js'
 import { formatJoinString, makeSecret } from '../../lib/protocol/security/index.js'
 import { applyCommand, encodeCommand, snapshotChunks, Tables } from '../../lib/protocol/store/index.js'
 import { type Entry, encodeConfChange, type Message, type MessageType, makeMessage } from '../../lib/raft/core/index.js'
@@ -151,7 +151,7 @@ export const gossipRows: readonly Uint8Array[] = (
     },
     { serviceName: 'web', host: '10.0.0.1', ports: [80, 8080], state: 'draining' },
     { cpus: { total: 0.5, tasks: 2 }, metricFault: 'none', traffic: { ...noTraffic, latencies: [3, 10] } },
-  ] satisfies readonly (TaskRow | LoadRow | EndpointRow | UsageRow)[]
+  ] satisfies readonly (TaskStatusRow | LoadRow | EndpointRow | UsageRow)[]
 ).map((row) => encode(row))
 
 const gossipRow = { table: 'load', key: 'cpu', version: 4, value: new Uint8Array(9) }
@@ -200,7 +200,7 @@ export const joinStrings: readonly string[] = (['manager', 'worker'] as const).m
 
 const nodeOf = (side: 'dialler' | 'acceptor'): string => (side === 'dialler' ? 'aaaaaaaaaaaa' : 'bbbbbbbbbbbb')
 
-export const handshakeSelf = (side: 'dialler' | 'acceptor'): Self => ({
+export const handshakeSelf = (side: 'dialler' | 'acceptor'): LocalEnd => ({
   node: nodeOf(side),
   role: 'manager',
   versions: { min: 1, max: 1 },

@@ -18,7 +18,7 @@ import { decodeConfChange, MemoryStorage, type Message, RawNode } from '../../li
 import { decodeFrame, encodeFrame } from '../../lib/raft/runner/index.js'
 import { Inbox } from '../../lib/raft/runner/wire/inbox.js'
 import { decodeRecordBody, decodeSnapshotMeta, encodeBatches, encodeSeal, encodeSnapshotMeta } from '../../lib/raft/wal/batch.js'
-import { MemoryFiles, RaftDisk, Snapshots } from '../../lib/raft/wal/index.js'
+import { MemoryFiles, RaftDisk, SnapshotStore } from '../../lib/raft/wal/index.js'
 import { scanRecords } from '../../lib/raft/wal/record.js'
 import { decodeSegmentHeader, segmentHeaderBytes } from '../../lib/raft/wal/segment.js'
 import * as corpus from './corpus.js'
@@ -391,7 +391,7 @@ t.test('a claim of four billion bytes or items takes no memory', async (t) => {
   const files = new MemoryFiles()
   const snapshot = Buffer.concat([Buffer.from('skeinsn1'), record])
   await (await files.create(`/s/${'5'.padStart(16, '0')}-1.snapshot`)).write(snapshot, 0)
-  const snapshots = await Snapshots.open({ dir: '/s', files })
+  const snapshots = await SnapshotStore.open({ dir: '/s', files })
   const before = process.memoryUsage()
   for (let times = 0; times < 20; times++) {
     for (const bytes of claims) {

@@ -2,13 +2,13 @@
 import { ownSoftware } from '../../lib/model/level.js'
 import type { Node } from '../../lib/model/nodes/node.js'
 import type { Service } from '../../lib/model/spec/service.js'
-import type { Gap } from '../../lib/model/tasks/reports.js'
+import type { ObservationGap } from '../../lib/model/tasks/reports.js'
 import { isTerminal, type Task, type TaskState, taskId } from '../../lib/model/tasks/task.js'
-import { attempt } from '../../lib/protocol/store/apply.js'
+import { tryApplyOps } from '../../lib/protocol/store/apply.js'
 import type { Op } from '../../lib/protocol/store/command.js'
-import { Draft } from '../../lib/protocol/store/draft.js'
-import { decide } from '../../lib/protocol/store/resources/service/decide.js'
-import type { Row } from '../../lib/protocol/store/rows.js'
+import { StoreDraft } from '../../lib/protocol/store/draft.js'
+import { resolveServiceOps } from '../../lib/protocol/store/resources/service/decide.js'
+import type { StoreRow } from '../../lib/protocol/store/rows.js'
 import type { Tables } from '../../lib/protocol/store/tables.js'
 import { BenchCluster, specOf } from '../control/orchestrator/bench-cluster.js'
 import type { Scope } from './scopes.js'
@@ -29,7 +29,7 @@ export interface ModelEnvironment {
   /** Until when a restarting engine rejects tasks, by node id. */
   readonly rejecting: By<number>
   /** By task id. */
-  readonly gaps: By<Gap>
+  readonly gaps: By<ObservationGap>
   /** The programs that have run for a whole monitor period. */
   readonly passed: readonly string[]
   /** The programs that the tables have called good. */
@@ -48,7 +48,7 @@ export interface ModelEnvironment {
 }
 
 export interface Snapshot {
-  readonly rows: ReadonlyMap<string, Row>
+  readonly rows: ReadonlyMap<string, StoreRow>
   readonly nowMs: number
   readonly environment: ModelEnvironment
 }
@@ -63,7 +63,7 @@ export class State {
   }
   /** Counts the commands that do more than record a rollout's step. */
   commands = 0
-  #rows: Map<string, Row>
+  #rows: Map<string, StoreRow>
   #programs: string[] = []
   #tasks: readonly Task[] | undefined
 
@@ -140,9 +140,9 @@ export class State {
 
   /** Applies one command, without the events and the request log, which no planner reads. */
   apply(...ops: readonly Op[]): void {
-    const decided = decide(this.tables, ops)
-    const draft = new Draft(this.tables, ++this.tables.version, { atMs: this.nowMs, by: 'test' })
-    const outcome = attempt(draft, decided)
+    const decided = resolveServiceOps(this.tables, ops)
+    const draft = new StoreDraft(this.tables, ++this.tables.version, { atMs: this.nowMs, by: 'test' })
+    const outcome = tryApplyOps(draft, decided)
     if (!outcome.ok) throw new RejectionViolation(`apply refuses: ${outcome.message}`)
     for (const row of draft.previous) this.#rows.set(keyOf(row), this.tables.read(row))
     if (ops.some(({ op }) => op !== 'rollout.step')) this.commands++
@@ -165,7 +165,7 @@ export class State {
   restore({ rows, nowMs, environment }: Snapshot): void {
     for (const [key, row] of this.#rows)
       if (row.record !== undefined && (row.kind === 'task' ? rows.get(key) !== row : !rows.has(key)))
-        this.tables.write({ ...row, record: undefined } as Row)
+        this.tables.write({ ...row, record: undefined } as StoreRow)
     for (const [key, row] of rows) if (this.#rows.get(key) !== row) this.tables.write(row)
     this.tables.version++
     this.#rows = new Map(rows)
@@ -176,7 +176,7 @@ export class State {
   }
 }
 
-function keyOf({ kind, key }: Row): string {
+function keyOf({ kind, key }: StoreRow): string {
   return `${kind} ${key}`
 }
 

@@ -1,6 +1,6 @@
 /** Models what workers report, and when. A `hangs` program never gets healthy, and a `crashes` program exits 3 s after it does. */
 import type { NodeSilence } from '../../lib/control/orchestrator/index.js'
-import { inheritedMs, noGaps, type Reports } from '../../lib/model/tasks/reports.js'
+import { inheritedMs, type NodeReports, noGaps } from '../../lib/model/tasks/reports.js'
 import { isMeantToRun, type Task, type TaskState, taskId } from '../../lib/model/tasks/task.js'
 import { migrationId, type State } from './state.js'
 
@@ -47,7 +47,7 @@ export function silenceOf(s: State): NodeSilence {
     const gap = environment.gaps[taskId(task)]
     return gap === undefined ? [] : { node: task.node, entry: [taskId(task), gap] as const }
   })
-  const reports: Reports = {
+  const reports: NodeReports = {
     assumedUntilMs,
     gapsOn: (id) => (gaps.length === 0 ? noGaps : new Map(gaps.filter(({ node }) => node === id).map(({ entry }) => entry))),
     reportedUntilMs: (node) => (isNew ? assumedUntilMs : (environment.lost[node] ?? nowMs)),

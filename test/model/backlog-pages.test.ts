@@ -1,10 +1,10 @@
 import t from 'tap'
 import { fromPages, toPages } from '../../lib/model/apps/backlog-pages.js'
-import { Backlog } from '../../lib/model/apps/topic-backlog.js'
+import { MessageBacklog } from '../../lib/model/apps/topic-backlog.js'
 
 t.test('a handover keeps the numbering, and one that is cut short keeps the newest messages of each backlog', async (t) => {
   const messages = (length: number) => Array.from({ length }, (_, at) => ({ data: new Uint8Array(1), number: 101 + at }))
-  const pages = toPages([2_500, 3, 0].map((label) => ({ label, backlog: Backlog.endingAt(100 + label, messages(label)) })))
+  const pages = toPages([2_500, 3, 0].map((label) => ({ label, backlog: MessageBacklog.endingAt(100 + label, messages(label)) })))
   const received = (count: number) =>
     fromPages(pages.slice(0, count)).map(({ backlog }) => `${backlog.gone} ${backlog.newest} ${backlog.shift()?.number}`)
   t.strictSame(received(pages.length), ['100 2600 101', '100 103 101', '100 100 undefined'])

@@ -5,8 +5,8 @@ import t from 'tap'
 import type { NodeId } from '../../lib/base/ids.js'
 import {
   type MemberRecord,
-  type Packet,
   resolveSwimOptions,
+  type SwimPacket,
   suspicionBounds,
   transmissionsOf,
 } from '../../lib/overlay/swim/index.js'
@@ -19,7 +19,7 @@ t.test('SWIM §3.1: a member pings one member in a period, and asks k others whe
   const lonely = new Lonely(10)
   lonely.pass(1000)
   const one = new Lonely(10)
-  let sent: Packet[] = []
+  let sent: SwimPacket[] = []
   while (of(sent, 'ping').length === 0) sent = one.pass(1)
   t.equal(of(sent, 'ping').length, 1)
   const later = one.pass(options.pingTimeoutMaxMs)
@@ -56,7 +56,7 @@ t.test('SWIM §3.1: a relay pings the target and forwards the ack', async (t) =>
 
 t.test('SWIM §4.3: every member is probed within two rounds, whatever the order', async (t) => {
   const one = new Lonely(12)
-  const response = (packets: readonly Packet[]): NodeId[] =>
+  const response = (packets: readonly SwimPacket[]): NodeId[] =>
     of(packets, 'ping').map(({ to, message }) => {
       one.receive(Number(to), { type: 'ack', seq: message.seq, digest: one.core.digest, coordinate: one.core.coordinate })
       return to

@@ -2,14 +2,14 @@ import t from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
 import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
 import { OwnCaller, type OwnManager } from '../../lib/peer/local-caller.js'
-import type { ControlCaller, Params, Result } from '../../lib/protocol/contract/control.js'
+import type { ControlCaller, MethodParams, MethodResult } from '../../lib/protocol/contract/control.js'
 
 const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 /** A fake watch that reports the version it was resumed from, then stays idle until aborted. */
 function source(name: string, requests: string[], version: number): ControlCaller {
   return {
-    async *stream(_method: 'watch', params: Params<'watch'>, signal: AbortSignal): AsyncGenerator<Result<'watch'>> {
+    async *stream(_method: 'watch', params: MethodParams<'watch'>, signal: AbortSignal): AsyncGenerator<MethodResult<'watch'>> {
       requests.push(`${name} from ${params.since ?? 'now'}`)
       yield { type: 'mark', version }
       await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))

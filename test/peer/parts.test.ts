@@ -1,11 +1,11 @@
 import t from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
-import { type Part, Parts } from '../../lib/peer/parts.js'
+import { PeerLifecycle, type PeerPart } from '../../lib/peer/parts.js'
 
 function recorder() {
   const calls: string[] = []
   const record = async (call: string): Promise<void> => void calls.push(call)
-  const part = (name: string, opened?: Promise<void>): Part => {
+  const part = (name: string, opened?: Promise<void>): PeerPart => {
     let isOpen = false
     const start = async (): Promise<void> => {
       await opened
@@ -19,7 +19,7 @@ function recorder() {
 
 t.test('parts start in order and stop once in reverse order, even if one fails to stop', async (t) => {
   const { calls, part, logger } = recorder()
-  const parts = new Parts([part('a'), { name: 'b', stop: () => Promise.reject(new Error('stuck')) }, part('c')], logger)
+  const parts = new PeerLifecycle([part('a'), { name: 'b', stop: () => Promise.reject(new Error('stuck')) }, part('c')], logger)
   await parts.start(new AbortController().signal)
   await parts.stop()
   await parts.stop()
@@ -29,7 +29,7 @@ t.test('parts start in order and stop once in reverse order, even if one fails t
 t.test('a stop during the start skips later parts, and a second pass closes the part that was opening', async (t) => {
   const { calls, part, logger } = recorder()
   const [opened, stopping] = [deferred(), new AbortController()]
-  const parts = new Parts([part('slow', opened.promise), part('later')], logger)
+  const parts = new PeerLifecycle([part('slow', opened.promise), part('later')], logger)
   const started = parts.start(stopping.signal)
   stopping.abort()
   await parts.stop()

@@ -5,8 +5,8 @@ import { seededRandom } from '../../lib/base/random.js'
 import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
 import { foundKeyring, type Keyring } from '../../lib/model/nodes/keyring.js'
 import { DatagramLane } from '../../lib/overlay/datagram/index.js'
-import type { Triage } from '../../lib/overlay/swim/index.js'
-import { evidenceOf, LinkPool, parseAddress, Switchboard } from '../../lib/overlay/transport/index.js'
+import type { TcpTriage } from '../../lib/overlay/swim/index.js'
+import { evidenceOf, LinkPool, MemoryNetwork, parseAddress } from '../../lib/overlay/transport/index.js'
 import { PeerMembership } from '../../lib/peer/membership/peer-membership.js'
 import { MemoryDatagrams } from '../overlay/datagram/memory-datagrams.js'
 import { authority, cluster, makeHost, stranger } from '../overlay/transport/support.js'
@@ -48,7 +48,7 @@ const ids = seededRandom(43)
 
 export class Town {
   readonly clock: ManualClock
-  readonly switchboard: Switchboard
+  readonly switchboard: MemoryNetwork
   readonly datagrams: MemoryDatagrams
   readonly residents: Resident[] = []
   /** Hosts from and to which no datagram passes. */
@@ -58,7 +58,7 @@ export class Town {
   /** @param beside another cluster, whose network and clock this one shares */
   constructor(t: { teardown(action: () => Promise<void>): void }, { beside }: { readonly beside?: Town } = {}) {
     this.clock = beside?.clock ?? new ManualClock()
-    this.switchboard = beside?.switchboard ?? new Switchboard(this.clock)
+    this.switchboard = beside?.switchboard ?? new MemoryNetwork(this.clock)
     this.datagrams = beside?.datagrams ?? new MemoryDatagrams()
     this.#isBeside = beside !== undefined
     if (!this.#isBeside)
@@ -176,7 +176,7 @@ export class Town {
     )
   }
 
-  #triage(name: string, credentials: Parameters<ReturnType<Switchboard['host']>['dial']>[1]): Triage {
+  #triage(name: string, credentials: Parameters<ReturnType<MemoryNetwork['host']>['dial']>[1]): TcpTriage {
     return async (address, timeoutMs) => {
       const giveUp = new AbortController()
       const cancel = this.clock.after(timeoutMs, () => giveUp.abort())

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { routedPlanOf } from '../../lib/control/dispatcher/routed-plans.js'
 import { chooseSubnets } from '../../lib/control/manager/api/routed-networks.js'
-import { type AddressLease, allocate } from '../../lib/model/routed/allocate.js'
+import { type AddressLease, allocateAddress } from '../../lib/model/routed/allocate.js'
 import { checkRoutedEngine, checkRoutedPool } from '../../lib/model/routed/network.js'
 import { subnetOf } from '../../lib/model/traffic/subnet.js'
 import { levelRejection } from '../../lib/protocol/store/level-reached.js'
@@ -40,9 +40,9 @@ t.test('a slot gets its last address, and another slot the one that was unused l
   const leases = released.map((releasedAt, slot) => ({ address: 8 + slot, service: 'a', slot, releasedAt }) as AddressLease)
   const blocks = [{ network: 'net', subnet: '', index: 1, node: 'n' }]
   const space = { subnet, blocks, confirmedAt: 0, isFrozen: false, leasesOf: () => leases }
-  t.same(allocate(space, 'n', { service: 'a', slot: 3 }), { address: 11 })
-  t.same(allocate(space, 'n', { service: 'a', slot: 1 }), { address: 10 }, 'its predecessor still runs')
-  t.same(allocate(space, 'n', { service: 'b', slot: 3 }), { address: 10 })
+  t.same(allocateAddress(space, 'n', { service: 'a', slot: 3 }), { address: 11 })
+  t.same(allocateAddress(space, 'n', { service: 'a', slot: 1 }), { address: 10 }, 'its predecessor still runs')
+  t.same(allocateAddress(space, 'n', { service: 'b', slot: 3 }), { address: 10 })
 })
 
 t.test('a full network leaves tasks pending, with the cause and the remedy', async (t) => {

@@ -10,7 +10,7 @@ import { isMeantToRun } from '../../lib/control/orchestrator/task-predicates.js'
 import { isInUse } from '../../lib/model/routed/allocate.js'
 import type { RoutedPlan } from '../../lib/model/routed/plan.js'
 import { isTerminal } from '../../lib/model/tasks/task.js'
-import { formatIPv4, overlaps, subnetOf } from '../../lib/model/traffic/subnet.js'
+import { formatIPv4, subnetOf, subnetsOverlap } from '../../lib/model/traffic/subnet.js'
 import { snapshotChunksAsync, tablesFromChunks } from '../../lib/protocol/store/snapshot.js'
 import { reportOf } from '../../lib/runtime/routed/report.js'
 import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
@@ -92,7 +92,7 @@ class Simulation extends BenchCluster {
     for (const { node, address } of running)
       for (const peer of routes.filter((each) => each.node !== node))
         assert(
-          !peer.blocks.some((block) => overlaps(subnetOf(block), subnetOf(`${address}/32`))),
+          !peer.blocks.some((block) => subnetsOverlap(subnetOf(block), subnetOf(`${address}/32`))),
           'a route leads to the wrong node',
         )
     const held = [...this.hosts.keys()].flatMap((node) =>

@@ -1,6 +1,6 @@
 import { releaseLevel } from '../../lib/base/version.js'
 import type { Task } from '../../lib/model/tasks/task.js'
-import { decide } from '../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../lib/protocol/store/resources/service/decide.js'
 import { summaryOf } from '../../lib/scheduler/index.js'
 import { BenchCluster, type NodeShape, type ServiceShape, specOf } from '../control/orchestrator/bench-cluster.js'
 import { planPlacement } from './plan-placement.js'
@@ -19,7 +19,9 @@ export class PlacementSimulation extends BenchCluster {
   /** Creates or updates a service, and lets a minute pass unless `waits` is false. */
   put(name: string, shape: ServiceShape = {}, { waits = true } = {}): string {
     const [id, spec] = [idOf(name), specOf(name, shape)]
-    this.apply(...decide(this.tables, [{ op: this.tables.service(id) ? 'service.update' : 'service.create', id, spec }]))
+    this.apply(
+      ...resolveServiceOps(this.tables, [{ op: this.tables.service(id) ? 'service.update' : 'service.create', id, spec }]),
+    )
     if (waits) this.pause(60_000)
     return id
   }

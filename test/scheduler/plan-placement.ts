@@ -1,5 +1,5 @@
 import type { Op } from '../../lib/protocol/store/command.js'
-import type { View } from '../../lib/protocol/store/view.js'
+import type { StoreView } from '../../lib/protocol/store/view.js'
 import type { PlacementReport } from '../../lib/scheduler/explain.js'
 import { placementSteps } from '../../lib/scheduler/scheduler.js'
 
@@ -17,7 +17,11 @@ export interface PlacementPlan {
 }
 
 /** Plans everything that is pending, or as much as `shouldYield` allows. */
-export function planPlacement(view: View, nowMs: number, { shouldYield = () => false }: PlacementOptions = {}): PlacementPlan {
+export function planPlacement(
+  view: StoreView,
+  nowMs: number,
+  { shouldYield = () => false }: PlacementOptions = {},
+): PlacementPlan {
   const ops: Op[] = []
   const explanations = new Map<string, PlacementReport>()
   for (const step of placementSteps(view, nowMs)) {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
 import { NodeTable } from '../../lib/scheduler/node-table.js'
-import { spread, waterFill } from '../../lib/scheduler/spread.js'
+import { spreadTasks, waterFill } from '../../lib/scheduler/spread.js'
 import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 
 interface Row {
@@ -95,7 +95,7 @@ for (const preferences of [[], ['zone'], ['zone', 'rack']] as const) {
           count,
           rows.reduce((sum, { headroom }) => sum + headroom, 0),
         )
-        spread(table, columns, placeable)
+        spreadTasks(table, columns, placeable)
         assert.deepEqual([...table.assigned], greedy(rows, count, preferences))
       }),
       { numRuns: 400 },

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
-import { everybody } from '../../lib/overlay/transport/index.js'
+import { anyPeer } from '../../lib/overlay/transport/index.js'
 import { leaderOf, TestNode } from '../cluster/test-nodes.js'
 import { network } from './network.js'
 import { clock, connect, eventually, freshDir, pass, startCluster, startPeer } from './support.js'
@@ -19,7 +19,7 @@ t.test('an upload outlives the manager that receives it', async (t) => {
   t.teardown(() => receiver.stop())
   await startPeer(t, { name: 'm3', join })
   await eventually('three vote', async () => leader.status().quorum.voters === 3)
-  const onProgress = (doneBytes: number): void => void (doneBytes > 0 && receiver.faults.set(everybody, 'refused'))
+  const onProgress = (doneBytes: number): void => void (doneBytes > 0 && receiver.faults.set(anyPeer, 'refused'))
   const client = await connect(join)
   t.teardown(() => client.stop())
   const { digest } = await client.blobs.put(bytes, { onProgress })
@@ -30,7 +30,7 @@ for (const at of [1, 2])
   t.test(`the second copy goes to a living manager when m${at + 1} has just died`, async (t) => {
     const cluster = await startCluster(t)
     const [{ peer }, victim] = [await leaderOf(cluster), cluster.managers[at] as TestNode]
-    victim.faults.set(everybody, 'refused')
+    victim.faults.set(anyPeer, 'refused')
     const late = new AbortController()
     t.teardown(clock.after(30_000, () => late.abort()))
     await t.resolveMatch(peer.blobs.put(bytes, { signal: late.signal }), { sentBytes: bytes.length })

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createQueue } from '../../lib/features/queues/index.js'
 import type { Client, Peer } from '../../lib/index.js'
-import { type Connection, Switchboard, type Transport } from '../../lib/overlay/transport/index.js'
+import { type Connection, MemoryNetwork, type Transport } from '../../lib/overlay/transport/index.js'
 import { connectOver } from '../../lib/peer/client/connect.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { network } from './network.js'
@@ -29,7 +29,7 @@ function delayed(transport: Transport, oneWayMs: (to: string) => number): Transp
 }
 
 async function start(t: Test, input: readonly string[], { discover = false, leaderTripMs = tripMs } = {}) {
-  const board = new Switchboard(clock)
+  const board = new MemoryNetwork(clock)
   const at = (host: string) =>
     delayed(board.host(host), (to) => ([host, to].sort().join() === [leader, app].join() ? leaderTripMs : tripMs) / 2)
   const [port] = await freePorts(1)

@@ -12,10 +12,10 @@ import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
 import { isPath } from '../../lib/model/data/volume.js'
 import type { DataHost, DataPlace, PassReport } from '../../lib/runtime/drivers/engine-data.js'
 import type { EngineStore, EngineStoreHost } from '../../lib/runtime/drivers/engine-store.js'
-import { type Change, changesIn, frameOf, framesOf, PermanentMirrorError } from '../../lib/runtime/files/mirror/changes.js'
-import { Receiver } from '../../lib/runtime/files/mirror/receiver.js'
+import { changesIn, frameOf, framesOf, type MirrorChange, PermanentMirrorError } from '../../lib/runtime/files/mirror/changes.js'
+import { MirrorReceiver } from '../../lib/runtime/files/mirror/receiver.js'
 import { RemoteIndex } from '../../lib/runtime/files/mirror/remote-index.js'
-import { send } from '../../lib/runtime/files/mirror/send.js'
+import { sendChanges } from '../../lib/runtime/files/mirror/send.js'
 import { tarOf } from '../../lib/runtime/files/mirror-to-tar.js'
 import { freshDir, pass, type Teardown } from './support.js'
 
@@ -110,7 +110,7 @@ export class FileHost {
     const rootOf = ({ source, part }: DataPlace) => join(this.at(source), String(part ?? ''))
     const receive = async (locations: readonly DataPlace[], frames: Iterable<Uint8Array> | AsyncIterable<Uint8Array>) => {
       for (const location of locations) mkdirSync(dirname(rootOf(location)), { recursive: true })
-      for await (const _ of new Receiver(locations.map(rootOf)).receive(changesIn(frames)));
+      for await (const _ of new MirrorReceiver(locations.map(rootOf)).receive(changesIn(frames)));
     }
     const [passes, uploads] = [new Map<string, Promise<PassReport>>(), new Map<string, Buffer[]>()]
     return {
@@ -158,7 +158,7 @@ export class FileHost {
 
 async function* framesFrom(roots: readonly string[], { have }: { readonly have?: Uint8Array }): AsyncGenerator<Uint8Array> {
   try {
-    const changes: Iterable<Change> = send(roots, new RemoteIndex(), { withExtents: have !== undefined })
+    const changes: Iterable<MirrorChange> = sendChanges(roots, new RemoteIndex(), { withExtents: have !== undefined })
     yield* framesOf(have === undefined ? changes : tarOf(changes, have))
   } catch (error) {
     if (!(error instanceof PermanentMirrorError)) throw error

@@ -1,7 +1,7 @@
 /** Partitions that outlast every timeout: heartbeat 1 s, grace 3 s, pause tolerance 30 s, brake 60 s. */
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'
-import { everybody } from '../../lib/overlay/transport/index.js'
+import { anyPeer } from '../../lib/overlay/transport/index.js'
 import { areReady, attempts, deployWeb, leaderOf, membersOf, split, type TestNode } from '../cluster/test-nodes.js'
 import { clock, eventually, pass, startCluster } from './support.js'
 
@@ -39,22 +39,22 @@ t.test(
     const pastToleranceMs = pauseToleranceMs + 3_000
 
     const aloneUntilMs = clock.now() + pastToleranceMs
-    for (const { faults } of silent) faults.set(everybody, 'silent')
+    for (const { faults } of silent) faults.set(anyPeer, 'silent')
     await eventually('they are held', () => areHeld(old.peer, silent))
     await passed(aloneUntilMs)
     t.ok(await areHeld(old.peer, silent), 'still held after the timeout for a single node')
     t.same(await attempts(old.peer), before)
 
-    old.faults.set(everybody, 'silent')
+    old.faults.set(anyPeer, 'silent')
     const next = await leaderOf({ managers: town.managers.filter((each) => each !== old) })
     const nextAloneUntilMs = clock.now() + pastToleranceMs
-    old.faults.heal(everybody)
+    old.faults.heal(anyPeer)
     await eventually('the old leader follows', async () => old.peer.status().leader === next.peer.id)
     await passed(nextAloneUntilMs)
     t.ok(await areHeld(next.peer, silent), 'still held after the next leader’s timeout')
     t.same(await attempts(next.peer), before)
 
-    for (const { faults } of silent) faults.heal(everybody)
+    for (const { faults } of silent) faults.heal(anyPeer)
     await eventually('all are ready', () => areReady(next.peer, 7))
     await eventually('every node sees all members', async () => town.nodes.every((node) => membersOf(node) === 7))
     t.same(await attempts(next.peer), before, 'the same attempts, and no other')

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'
-import { everybody } from '../../lib/overlay/transport/index.js'
+import { anyPeer } from '../../lib/overlay/transport/index.js'
 import { areReady, attempts, deployWeb, leaderOf, membersOf, type TestNode } from '../cluster/test-nodes.js'
 import { clock, eventually, pass, startCluster, startPeer, type Teardown } from './support.js'
 
@@ -92,9 +92,9 @@ t.test('a worker keeps its tasks through a 4 s cut in either or both directions'
     [mute, 'mute'],
     [deaf, 'silent'],
   ] as const) {
-    node.faults.set(everybody, fault)
+    node.faults.set(anyPeer, fault)
     await pass(4_000)
-    node.faults.heal(everybody)
+    node.faults.heal(anyPeer)
     await eventually(`${node.name} is ready again`, async () => areReady(peer, 5))
     t.same(await attempts(peer), before, `${fault}: no attempt more, and the same ones run`)
   }

@@ -1,10 +1,10 @@
 /** The network of all virtual peers in this process. Each message takes a millisecond. */
-import { Switchboard } from '../../lib/overlay/transport/index.js'
+import { MemoryNetwork } from '../../lib/overlay/transport/index.js'
 import type { PeerNetwork } from '../../lib/peer/types.js'
 import { MemoryDatagrams } from '../overlay/datagram/memory-datagrams.js'
 import { clock } from './clock.js'
 
-const switchboard = new Switchboard(clock)
+const switchboard = new MemoryNetwork(clock)
 const datagrams = new MemoryDatagrams()
 /** Far above the ports that the switchboard chooses. */
 let nextPort = 40_000

@@ -4,7 +4,7 @@ import t from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
 import { inlineDriver, type RuntimeDriver, type ServiceSpec } from '../../lib/index.js'
 import type { ExecOptions } from '../../lib/model/tasks/task-io.js'
-import { blamed } from '../../lib/runtime/drivers/probe-failure.js'
+import { classifyExecError } from '../../lib/runtime/drivers/probe-failure.js'
 import { clock, eventually, pass, startCluster, startPeer, type Teardown } from './support.js'
 
 /** `away` refuses every request, `frozen` answers none, and `no-exec` fails only the commands in its tasks. */
@@ -35,7 +35,7 @@ async function setUp(t: Teardown, managers = 1) {
       const ended =
         command === 'exits' ? Promise.race([own, broken.promise.then(() => engine.back).then(() => ({ code: 1 }))]) : own
       const exec = async (_: unknown, options: ExecOptions) => {
-        if (engine.outage !== undefined) throw blamed(new Error('the engine runs no command'), 'engine', options)
+        if (engine.outage !== undefined) throw classifyExecError(new Error('the engine runs no command'), 'engine', options)
         return Number(!engine.isHealthy || (command === 'fails-checks' && engine.isBroken))
       }
       return Object.assign(unit, { wait: () => ended, exec })

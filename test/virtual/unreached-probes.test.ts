@@ -5,7 +5,7 @@ import { deferred } from '../../lib/base/async/deferred.js'
 import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
 import type { ExecOptions } from '../../lib/model/tasks/task-io.js'
 import type { UnitEnd } from '../../lib/runtime/drivers/driver.js'
-import { blamed } from '../../lib/runtime/drivers/probe-failure.js'
+import { classifyExecError } from '../../lib/runtime/drivers/probe-failure.js'
 import { connect, eventually, pass, startCluster, startPeer, type Teardown } from './support.js'
 
 type Exec = (options: ExecOptions) => Promise<number>
@@ -13,7 +13,7 @@ const hang: Exec = ({ signal }) => once(signal, 'abort').then(() => 1)
 const failure =
   (message: string): Exec =>
   (options) =>
-    Promise.reject(blamed(new Error(message), 'pod', options))
+    Promise.reject(classifyExecError(new Error(message), 'pod', options))
 const noRoute = 'connect EHOSTUNREACH 10.0.0.2:80 - Local (0.0.0.0:0)'
 const noHost: Exec = () => Promise.reject(Object.assign(new Error('connect EHOSTUNREACH 10.0.0.2:80'), { code: 'EHOSTUNREACH' }))
 const check = { command: ['true'], intervalMs: 500, timeoutMs: 500, retries: 1 }

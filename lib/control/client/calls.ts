@@ -14,7 +14,7 @@ import {
   signalOf,
 } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { ControlCaller, Params, Result, UnaryMethod } from '../../protocol/contract/control.js'
+import type { ControlCaller, MethodParams, MethodResult, UnaryMethod } from '../../protocol/contract/control.js'
 import { fromAnyRelease, type LogRequest } from '../../protocol/contract/insight/logs.js'
 import type { Filter } from '../../protocol/contract/objects.js'
 import { readParams } from '../../protocol/contract/read-params.js'
@@ -45,11 +45,11 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
   // input rejects instead of throwing.
   const call = async <M extends UnaryMethod>(
     method: M,
-    params: Params<M>,
+    params: MethodParams<M>,
     o?: Call,
     /** The call's extra options, and its public name if that differs from the RPC method's. */
     { own = [], name = method }: { readonly own?: readonly string[]; readonly name?: string } = {},
-  ): Promise<Result<M>> => {
+  ): Promise<MethodResult<M>> => {
     const head = headOf(name, o, own)
     if (own.includes('wait')) checkWait(name, o)
     return await caller.call(method, readParams(method, params, name), head)

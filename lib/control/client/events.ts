@@ -16,7 +16,7 @@ import {
   withoutRequestId,
 } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { ControlCaller, Params } from '../../protocol/contract/control.js'
+import type { ControlCaller, MethodParams } from '../../protocol/contract/control.js'
 import type { EventOptions } from '../../protocol/contract/insight/events.js'
 
 /** How often a follower asks. An empty response costs the leader one round of heartbeats. */
@@ -30,7 +30,7 @@ interface Page<Item> {
   readonly stale?: boolean
 }
 
-type ReadPage<Item> = (params: Params<'audit.list'>, head: CallHead) => Promise<Page<Item>>
+type ReadPage<Item> = (params: MethodParams<'audit.list'>, head: CallHead) => Promise<Page<Item>>
 
 export function historiesOver(caller: ControlCaller, clock: Clock): Pick<Cluster, 'events' | 'audit'> {
   return {

@@ -9,7 +9,7 @@ import { retryClassOf } from '../../base/retry.js'
 import { oneOffLabel, stemLengthMax } from '../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { LogPosition } from '../../model/tasks/log-position.js'
-import { invalid, plainData } from '../../model/validate.js'
+import { invalidSpecError, plainData } from '../../model/validate.js'
 import { headOf, invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { LogRequest } from '../../protocol/contract/insight/logs.js'
 import type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from '../../protocol/contract/jobs.js'
@@ -108,10 +108,11 @@ async function warnUnlessStarted(
 
 /** Each run gets a name of its own, so that runs of one spec can overlap. `services.create` validates the rest. */
 function runSpecOf(spec: JobSpec, payload: unknown): ServiceSpec {
-  if (typeof spec?.task !== 'object' || spec.task === null) throw invalid('task', 'is missing; add it', undefined)
+  if (typeof spec?.task !== 'object' || spec.task === null) throw invalidSpecError('task', 'is missing; add it', undefined)
   const { name = 'job', mode = { job: {} }, task, labels, restart = { when: 'none' } } = spec
-  if (mode?.job === undefined) throw invalid('mode', 'jobs.run expects { job }, or no mode for one task', undefined)
-  if (mode.schedule !== undefined) throw invalid('mode.schedule', 'jobs.run runs a job now; use services.create', undefined)
+  if (mode?.job === undefined) throw invalidSpecError('mode', 'jobs.run expects { job }, or no mode for one task', undefined)
+  if (mode.schedule !== undefined)
+    throw invalidSpecError('mode.schedule', 'jobs.run runs a job now; use services.create', undefined)
   return {
     ...spec,
     name: typeof name === 'string' ? `${name.slice(0, stemLengthMax)}-run-${suffix()}` : name,
@@ -130,13 +131,15 @@ function attached(spec: ServiceSpec, { input, terminal, onOutput }: JobRunOption
     throw invalidOption('onOutput', 'jobs.run: onOutput: expected a function', undefined)
   const size = spec.mode?.job
   if (typeof size !== 'object' || (size.completions ?? size.parallel ?? 1) !== 1)
-    throw invalid('mode.job', 'a job with input, terminal or onOutput has one task', undefined)
-  if (spec.restart?.when !== 'none') throw invalid('restart', 'a job with input, terminal or onOutput is not retried', undefined)
+    throw invalidSpecError('mode.job', 'a job with input, terminal or onOutput has one task', undefined)
+  if (spec.restart?.when !== 'none')
+    throw invalidSpecError('restart', 'a job with input, terminal or onOutput is not retried', undefined)
   return { ...spec, task: { ...spec.task, attach: terminal === undefined ? {} : { terminal } } }
 }
 
 function payloadText(payload: unknown): string {
-  if (payload instanceof Uint8Array) throw invalid('payload', 'expected text or JSON data; encode bytes as base64', undefined)
+  if (payload instanceof Uint8Array)
+    throw invalidSpecError('payload', 'expected text or JSON data; encode bytes as base64', undefined)
   const text = typeof payload === 'string' ? payload : JSON.stringify(plainData(payload, 'payload'))
   const size = Buffer.byteLength(text)
   if (size <= payloadBytesMax) return text

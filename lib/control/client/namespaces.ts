@@ -1,6 +1,6 @@
 import { allNamespaces, expectedNamespace, namespaceForm } from '../../model/tenants/namespace.js'
 import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
-import type { ControlCaller, Params } from '../../protocol/contract/control.js'
+import type { ControlCaller, MethodParams } from '../../protocol/contract/control.js'
 import type { Namespaces } from '../../protocol/contract/namespaces.js'
 import { byFilter, type ClientCalls, readOnlyKeys } from './calls.js'
 import { removalsOver } from './purge.js'
@@ -22,7 +22,7 @@ export function namespacesOver(calls: ClientCalls): Namespaces {
       const { labels = {}, version, ...settings } = change
       return await call('namespaces.update', { name, labels, settings, ...(version !== undefined && { version }) }, o)
     },
-    check: async (change, o) => (await call('namespaces.check', change as Params<'namespaces.check'>, o)).items,
+    check: async (change, o) => (await call('namespaces.check', change as MethodParams<'namespaces.check'>, o)).items,
     ...removalsOver(calls),
   }
 }

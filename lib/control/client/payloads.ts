@@ -6,7 +6,7 @@ import { SkeinError } from '../../base/errors.js'
 import { checkPayload, type PayloadKind } from '../../model/data/payload.js'
 import { rejectUnknownOptions, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { Params } from '../../protocol/contract/control.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 import type { PayloadSpec } from '../../protocol/contract/data/payloads.js'
 import { byFilter, type ClientCalls, readOnlyKeys } from './calls.js'
 
@@ -46,7 +46,7 @@ export function payloadsOver({ call }: ClientCalls): Pick<Cluster, 'secrets' | '
  * Validates a secret or config before it is sent.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_OPTION
  */
-function newPayload(kind: PayloadKind, spec: PayloadSpec): Params<'secrets.create'> {
+function newPayload(kind: PayloadKind, spec: PayloadSpec): MethodParams<'secrets.create'> {
   rejectUnknownOptions(`${kind}s.create`, spec, ['name', 'data', 'labels', 'note'], readOnlyKeys)
   const { name, data, labels = {}, note } = spec
   // The spec may be an instance of a class, which the boundary does not copy.

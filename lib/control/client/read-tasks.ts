@@ -1,19 +1,19 @@
 /** Reads task lists of any length page by page, or in one response if the manager does not support paging. */
 
 import { isSkeinError } from '../../base/errors.js'
-import { type Gap, instantReports, type Reports } from '../../model/tasks/reports.js'
+import { instantReports, type NodeReports, type ObservationGap } from '../../model/tasks/reports.js'
 import type { CallHead } from '../../protocol/contract/call.js'
-import type { ControlCaller, Params, Result } from '../../protocol/contract/control.js'
+import type { ControlCaller, MethodParams, MethodResult } from '../../protocol/contract/control.js'
 import type { List } from '../../protocol/contract/objects.js'
 import type { Task } from '../../protocol/contract/tasks.js'
 
-type Filter = Omit<Params<'tasks.list'>, 'after'>
+type Filter = Omit<MethodParams<'tasks.list'>, 'after'>
 
 export interface TaskListing extends List<Task> {
   /** The manager's wall clock at the last page, if the manager sent it. */
   readonly atMs: number | undefined
   /** What the nodes have observed. A node of which the manager says nothing counts as having reported. */
-  readonly reports: Reports
+  readonly reports: NodeReports
 }
 
 /**
@@ -31,8 +31,8 @@ export async function readTasks(
   let version: number | undefined
   let isStale = false
   const reportedUntilMs = new Map<string, number>()
-  const gaps = new Map<string, Gap>()
-  const reports: Reports = {
+  const gaps = new Map<string, ObservationGap>()
+  const reports: NodeReports = {
     ...instantReports,
     reportedUntilMs: (node) => reportedUntilMs.get(node) ?? Number.POSITIVE_INFINITY,
     gapsOn: () => gaps,
@@ -77,7 +77,7 @@ async function pageAfter(
   filter: Filter,
   after: string,
   head: CallHead,
-): Promise<Result<'tasks.list'> | undefined> {
+): Promise<MethodResult<'tasks.list'> | undefined> {
   try {
     return await caller.call('tasks.list', { ...filter, after }, head)
   } catch (error) {

@@ -6,12 +6,12 @@ import { describeNodeReason } from '../../model/reasons/node.js'
 import { readTaskReason } from '../../model/reasons/read-task.js'
 import { describeTaskReason } from '../../model/reasons/task.js'
 import { taskReason } from '../../model/tasks/task-status.js'
-import type { ControlCaller, Result, StreamMethod, UnaryMethod } from '../../protocol/contract/control.js'
+import type { ControlCaller, MethodResult, StreamMethod, UnaryMethod } from '../../protocol/contract/control.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { Task } from '../../protocol/contract/tasks.js'
 import type { Change } from '../../protocol/contract/watch.js'
 
-const completions: { readonly [M in UnaryMethod | StreamMethod]?: (result: Result<M>) => Result<M> } = {
+const completions: { readonly [M in UnaryMethod | StreamMethod]?: (result: MethodResult<M>) => MethodResult<M> } = {
   'tasks.get': completeTask,
   'tasks.list': (page) => ({ ...page, items: page.items.map(completeTask) }),
   'tasks.why': (explanation) => ({

@@ -20,7 +20,7 @@ import type {
   ServiceBudget,
 } from '../../protocol/contract/peers/session.js'
 import { ownVolumesOfTask } from '../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { PayloadFeed } from './payload-feed.js'
 import { routedPlanOf, withRoutedAddresses } from './routed-plans.js'
 
@@ -72,7 +72,7 @@ export class AssignmentFeed {
   }
 
   /** The full set of assignments. The worker stops and forgets any task that is not in it. */
-  complete(view: View, managers: readonly ManagerAddress[]): Assignments {
+  complete(view: StoreView, managers: readonly ManagerAddress[]): Assignments {
     this.#sent.clear()
     this.#secrets.beginAnew()
     this.#configs.beginAnew()
@@ -108,7 +108,7 @@ export class AssignmentFeed {
    * What changed for the worker since the last message; undefined when nothing did.
    * @param changed Ids of the node's tasks that were written or deleted since then. Default: all its tasks are compared.
    */
-  difference(view: View, managers: readonly ManagerAddress[], changed = this.#allIds(view)): Assignments | undefined {
+  difference(view: StoreView, managers: readonly ManagerAddress[], changed = this.#allIds(view)): Assignments | undefined {
     assert(this.#sequence > 0, 'the full set is sent before any difference')
     const set: AssignedTask[] = []
     const remove: string[] = []
@@ -143,11 +143,11 @@ export class AssignmentFeed {
     }
   }
 
-  #allIds(view: View): ReadonlySet<string> {
+  #allIds(view: StoreView): ReadonlySet<string> {
     return new Set([...Array.from(view.tasksOfNode(this.#node), taskId), ...this.#sent.keys()])
   }
 
-  #toAssignedTask(view: View, task: Task, specs: Specs): AssignedTask {
+  #toAssignedTask(view: StoreView, task: Task, specs: Specs): AssignedTask {
     const spec = view.spec(task.service, task.specVersion)
     assert(spec !== undefined, 'a spec is kept while a task refers to it')
     const assigned = specs.get(spec) ?? specToSend(view, task, spec)
@@ -169,7 +169,7 @@ export class AssignmentFeed {
   }
 
   /** The next pieces of secrets and configs to send, and the ids to drop. Call again until the result is empty. */
-  #payloadUpdates(view: View): PayloadUpdates {
+  #payloadUpdates(view: StoreView): PayloadUpdates {
     const needed = payloadsNeeded(view, this.#node)
     const dropSecrets = this.#secrets.dropped(needed.secret)
     const dropConfigs = this.#configs.dropped(needed.config)
@@ -200,7 +200,7 @@ export class AssignmentFeed {
     return budgets === sent || budgets.length + sent.length === 0 ? {} : { budgets }
   }
 
-  #routedUpdate(view: View): Pick<Assignments, 'routedPlan'> {
+  #routedUpdate(view: StoreView): Pick<Assignments, 'routedPlan'> {
     const [sent, routedPlan] = [this.#routedSent, routedPlanOf(view, this.#node) ?? null]
     this.#routedSent = JSON.stringify(routedPlan)
     this.isRoutedPlanStale = false
@@ -223,7 +223,7 @@ function copied(piece: AssignedPayload): AssignedPayload {
 }
 
 /** Ids of the secrets and configs used by this node's tasks, excluding tasks that have ended or are being stopped. */
-function payloadsNeeded(view: View, node: string): Readonly<Record<PayloadKind, ReadonlySet<string>>> {
+function payloadsNeeded(view: StoreView, node: string): Readonly<Record<PayloadKind, ReadonlySet<string>>> {
   const needed = { secret: new Set<string>(), config: new Set<string>() }
   for (const { service, specVersion, meantToRun } of view.sharesOfNode(node)) {
     if (meantToRun === 0) continue
@@ -238,7 +238,7 @@ function sizeOf(payloads: readonly AssignedPayload[]): number {
   return payloads.reduce((sum, { data }) => sum + (data?.length ?? 0), 0)
 }
 
-function specToSend(view: View, task: Task, spec: ResolvedServiceSpec): Pick<AssignedTask, 'spec' | 'labelled'> {
+function specToSend(view: StoreView, task: Task, spec: ResolvedServiceSpec): Pick<AssignedTask, 'spec' | 'labelled'> {
   const labelled = labelledParts(spec.task)
   return {
     spec: withEngineNetworks(view, withScheduledTime(view, task, withServiceValues(spec))),
@@ -247,7 +247,7 @@ function specToSend(view: View, task: Task, spec: ResolvedServiceSpec): Pick<Ass
 }
 
 /** Workers have no network records, so a container's assignment carries the engine settings of its networks. */
-function withEngineNetworks(view: View, task: AssignedTask['spec']): AssignedTask['spec'] {
+function withEngineNetworks(view: StoreView, task: AssignedTask['spec']): AssignedTask['spec'] {
   if (!isContainer(task)) return task
   const networks = task.networks.map((ref) => {
     const engine = view.network(ref.id)?.engine
@@ -257,7 +257,7 @@ function withEngineNetworks(view: View, task: AssignedTask['spec']): AssignedTas
 }
 
 /** The time travels as an ordinary variable, so that workers of every release pass it on. */
-function withScheduledTime(view: View, { service, specVersion }: Task, spec: AssignedTask['spec']): AssignedTask['spec'] {
+function withScheduledTime(view: StoreView, { service, specVersion }: Task, spec: AssignedTask['spec']): AssignedTask['spec'] {
   const forMs = view.service(service)?.runs?.find((run) => run.specVersion === specVersion)?.scheduledForMs
   return forMs === undefined ? spec : { ...spec, env: { ...spec.env, SKEIN_SCHEDULED_FOR: new Date(forMs).toISOString() } }
 }

@@ -3,14 +3,14 @@
 import { abilitiesOf, driverOf } from '../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { ServiceBudget } from '../../protocol/contract/peers/session.js'
-import type { Change } from '../../protocol/store/index.js'
+import type { RecordChange } from '../../protocol/store/index.js'
 
 export class BudgetSource {
   /** A change gives a new list, so readers compare by identity. */
   all: readonly ServiceBudget[] = []
 
   /** Returns whether the budgets have changed. */
-  apply(change: Extract<Change, { kind: 'service' }>): boolean {
+  apply(change: Extract<RecordChange, { kind: 'service' }>): boolean {
     return change.type === 'set' ? this.set(change.object.id, change.object.spec) : this.set(change.was.id, undefined)
   }
 

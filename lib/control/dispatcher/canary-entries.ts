@@ -5,7 +5,7 @@ import { openCanaryOf, periodOf } from '../../model/tasks/canary.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { CatalogService, CatalogTask } from '../../model/traffic/catalog.js'
 import { canaryRoleOf } from '../../protocol/store/resources/service/canary-role.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 export function canaryEntryOf(service: Service): Pick<CatalogService, 'canary'> {
   const canary = openCanaryOf(service)
@@ -22,7 +22,7 @@ export function canaryKeyOf(service: Service | undefined): string {
   return [specVersion, phase, canary?.stage, open === undefined, open?.percent].join()
 }
 
-export function canaryMarksOf(view: View, task: Task): Pick<CatalogTask, 'canary' | 'isFailing' | 'isWithheld'> {
+export function canaryMarksOf(view: StoreView, task: Task): Pick<CatalogTask, 'canary' | 'isFailing' | 'isWithheld'> {
   const service = view.service(task.service)
   const canary = service && canaryRoleOf(view, service, task.specVersion)
   if (service === undefined || canary === undefined) return {}

@@ -9,12 +9,12 @@ import { isFailing, isUnready } from '../../model/spec/health.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { awaitedUntilMs } from '../../model/tasks/outliving.js'
-import { isTerminal, rank, type Task, taskId } from '../../model/tasks/task.js'
+import { isTerminal, type Task, taskId, taskStateRank } from '../../model/tasks/task.js'
 import { fillTemplates } from '../../model/tasks/task-templates.js'
 import type { CatalogService, CatalogTask, CatalogUpdate } from '../../model/traffic/catalog.js'
 import type { Endpoint } from '../../protocol/contract/networks.js'
-import type { View } from '../../protocol/store/view.js'
-import type { Change } from '../../protocol/store/watch/changes.js'
+import type { StoreView } from '../../protocol/store/view.js'
+import type { RecordChange } from '../../protocol/store/watch/changes.js'
 import type { OpenSecret } from './assignments.js'
 import { canaryEntryOf, canaryKeyOf, canaryMarksOf } from './canary-entries.js'
 import { standInId, withGuardsHidden } from './guarded-routes.js'
@@ -37,7 +37,7 @@ export class CatalogSource {
     this.#open = open
   }
 
-  begin(view: View): void {
+  begin(view: StoreView): void {
     for (const id of this.#routes.update(
       view,
       Array.from(view.services(), (service) => service.id),
@@ -46,7 +46,7 @@ export class CatalogSource {
   }
 
   /** Returns whether an entry changed. */
-  apply(view: View, changes: readonly Change[]): boolean {
+  apply(view: StoreView, changes: readonly RecordChange[]): boolean {
     const before = this.#version
     const written = new Map<string, Service | undefined>()
     const withChangedTasks = new Set<string>()
@@ -68,7 +68,7 @@ export class CatalogSource {
   }
 
   /** Call after a write to a namespace, which `apply` does not see. Returns whether an entry changed. */
-  readNamespaces(view: View): boolean {
+  readNamespaces(view: StoreView): boolean {
     const before = this.#version
     for (const { id, tenant, blocksMetadata = false } of [...this.#services.values()]) {
       const service = tenant && view.service(id)
@@ -117,7 +117,7 @@ export class CatalogSource {
     }
   }
 
-  #readService(view: View, id: string, was?: Service): void {
+  #readService(view: StoreView, id: string, was?: Service): void {
     const [before, service, entry] = [this.#services.get(id), view.service(id), serviceEntryOf(view, id)]
     const [sent, standIn] =
       entry && service ? withGuardsHidden({ ...entry, ...this.#routes.entryOf(view, service, this.#open) }) : []
@@ -128,7 +128,7 @@ export class CatalogSource {
       for (const task of view.tasksOfService(id)) this.#readTask(view, task)
   }
 
-  #readTask(view: View, changed: Task): void {
+  #readTask(view: StoreView, changed: Task): void {
     const task = this.#services.has(changed.service) ? view.task(changed.handle) : undefined
     const entry = task && taskEntryOf(view, task)
     const ports = entry && this.#tasks.get(entry.id)?.ports
@@ -146,18 +146,18 @@ export class CatalogSource {
 }
 
 /** Whether the proxies can pass connections to the service, by id, and to that task of it. */
-export function isInCatalog(view: View, service: string, task?: Task): boolean {
+export function isInCatalog(view: StoreView, service: string, task?: Task): boolean {
   return reachableSpecOf(view, service) !== undefined && (task === undefined || taskEntryOf(view, task) !== undefined)
 }
 
 /** A container may listen on any port of its own address. Other tasks are reached only on the ports that they declare. */
-function reachableSpecOf(view: View, id: string): ResolvedServiceSpec | undefined {
+function reachableSpecOf(view: StoreView, id: string): ResolvedServiceSpec | undefined {
   const service = view.service(id)
   const spec = service && view.spec(id, service.specVersion)
   return spec !== undefined && ((spec.ports ?? service?.served?.held) !== undefined || isContainer(spec.task)) ? spec : undefined
 }
 
-function serviceEntryOf(view: View, id: string): Omit<CatalogService, 'ports'> | undefined {
+function serviceEntryOf(view: StoreView, id: string): Omit<CatalogService, 'ports'> | undefined {
   const [service, spec] = [view.service(id), reachableSpecOf(view, id)]
   if (spec === undefined) return undefined
   const { task, drainMs } = spec
@@ -197,7 +197,7 @@ function gaugeEntryOf({ spec }: Service): Pick<CatalogService, 'gauge'> {
   return { gauge: { name, path, ...(port !== undefined && { port }) } }
 }
 
-function taskEntryOf(view: View, task: Task): CatalogTask | undefined {
+function taskEntryOf(view: StoreView, task: Task): CatalogTask | undefined {
   const node = task.node === undefined ? undefined : view.node(task.node)
   if (node === undefined || isTerminal(task.observed)) return undefined
   const canary = canaryMarksOf(view, task)
@@ -218,19 +218,19 @@ function taskEntryOf(view: View, task: Task): CatalogTask | undefined {
 }
 
 /** With `live-restore` a container outlasts its engine, but resolves no names meanwhile. */
-function hasLostEngine(view: View, { service, specVersion }: Task, node: Node): boolean {
+function hasLostEngine(view: StoreView, { service, specVersion }: Task, node: Node): boolean {
   const driver = view.spec(service, specVersion)?.task.driver ?? ''
   const { trouble, runtime } = node.description?.driverStatus?.[driver] ?? {}
   return trouble !== undefined && runtime === undefined && driver === engineDriverOf(node)
 }
 
 /** The node's peer has ended but its host has not, and no replacement runs yet. */
-function isAwaited(view: View, task: Task, node: Node): boolean {
+function isAwaited(view: StoreView, task: Task, node: Node): boolean {
   const template = view.spec(task.service, task.specVersion)?.task
   return template !== undefined && awaitedUntilMs(task, template, node) !== undefined
 }
 
 function stateOf(task: Task, { isWithheld }: Pick<CatalogTask, 'isWithheld'>): CatalogTask['state'] {
-  if (rank(task.desired) > rank('running')) return 'draining'
+  if (taskStateRank(task.desired) > taskStateRank('running')) return 'draining'
   return task.observed === 'running' && !isUnready(task) && !isWithheld ? 'ready' : 'starting'
 }

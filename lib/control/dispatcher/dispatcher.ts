@@ -1,12 +1,12 @@
 /** Implements SessionApi on the store while this manager is the leader. */
 
-import { type Gaps, noGaps } from '../../model/tasks/reports.js'
+import { noGaps, type ObservationGaps } from '../../model/tasks/reports.js'
 import type { CatalogService } from '../../model/traffic/catalog.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
 import type {
   Assignments,
   BeatResponse,
-  Observation,
+  ObservationReport,
   SessionApi,
   SessionHello,
   SessionOpened,
@@ -41,7 +41,7 @@ export class Dispatcher implements SessionApi {
     return await this.#leading().open(node, hello)
   }
 
-  async beat(node: string, session: string, agoMs?: number, observation?: Observation): Promise<BeatResponse> {
+  async beat(node: string, session: string, agoMs?: number, observation?: ObservationReport): Promise<BeatResponse> {
     return this.#leading().beat(node, session, agoMs, observation)
   }
 
@@ -73,13 +73,13 @@ export class Dispatcher implements SessionApi {
     return this.#term?.watermarks.untilMs(node) ?? 0
   }
 
-  /** See `Reports`. */
+  /** See `NodeReports`. */
   get assumedUntilMs(): number {
     return this.#term?.watermarks.assumedUntilMs ?? 0
   }
 
   /** The tasks that the node cannot observe, or recently could not. */
-  gapsOn(node: string): Gaps {
+  gapsOn(node: string): ObservationGaps {
     return this.#term?.watermarks.gapsOn(node) ?? noGaps
   }
 

@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.js'
 import type { NodeState } from '../../model/nodes/node.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import type { AwakeTime } from './awake-time.js'
 import { type DialResult, ExitProbes } from './exit-probes.js'
 import { type HeartbeatSettings, provenDeadMs } from './heartbeat.js'
@@ -27,7 +27,7 @@ export interface NodeWatchDeps {
   /** Connects to an address and disconnects. Never rejects. Without this function, broken links cannot be confirmed. */
   readonly dial: ((address: string) => Promise<DialResult>) | undefined
   settings(): HeartbeatSettings
-  view(): View
+  view(): StoreView
   /** Resolves when the state is committed. */
   record(node: string, state: NodeState, message: string): Promise<void>
   /** Called when the node is down, to end its streams. */

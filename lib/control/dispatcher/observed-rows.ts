@@ -14,8 +14,8 @@
 
 import type { TaskObservation } from '../../model/command.js'
 import { canAdvance, isOtherTask } from '../../model/tasks/task.js'
-import { type LoadRow, loadPeriodMs, type TaskRow } from '../../protocol/contract/peers/worker-rows.js'
-import type { View } from '../../protocol/store/view.js'
+import { type LoadRow, loadPeriodMs, type TaskStatusRow } from '../../protocol/contract/peers/worker-rows.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 /** A task's row in the gossip table. */
 export interface ObservedRow {
@@ -23,11 +23,11 @@ export interface ObservedRow {
   readonly owner: string
   /** Task id. */
   readonly key: string
-  readonly value: TaskRow
+  readonly value: TaskStatusRow
 }
 
 /** Returns the observations to record, in the order of the rows. */
-export function findInRows(rows: Iterable<ObservedRow>, view: View): readonly TaskObservation[] {
+export function findInRows(rows: Iterable<ObservedRow>, view: StoreView): readonly TaskObservation[] {
   const updates: TaskObservation[] = []
   for (const { owner, key, value } of rows) {
     const task = view.taskById(key)

@@ -10,9 +10,9 @@
  * that their drivers have responded.
  */
 import { containerWaitMs } from '../../model/tasks/outliving.js'
-import { type Gap, type Gaps, inheritedMs, noGaps } from '../../model/tasks/reports.js'
-import type { Observation } from '../../protocol/contract/peers/session.js'
-import type { View } from '../../protocol/store/view.js'
+import { inheritedMs, noGaps, type ObservationGap, type ObservationGaps } from '../../model/tasks/reports.js'
+import type { ObservationReport } from '../../protocol/contract/peers/session.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 /** A worker reports an exit within 100 ms. Each monitor period takes this much longer. */
 const quickMs = 150
@@ -26,16 +26,16 @@ interface Watermark {
   /** Becomes `untilMs` once no earlier report can still be on its way into the tables. */
   vouchedMs: number
   reportsInFlight: number
-  /** Earlier heartbeats without an `Observation` vouch for nothing, because the worker may not see its tasks. */
+  /** Earlier heartbeats without an `ObservationReport` vouch for nothing, because the worker may not see its tasks. */
   blindUntilMs?: number
-  gaps?: Gaps
+  gaps?: ObservationGaps
   /** Since when the heartbeats have omitted each of these gaps, by task id. */
   omitted?: ReadonlyMap<string, number>
   lastReply: { readonly atMs: number; readonly periodMs: number; readonly isRegistration?: true } | undefined
 }
 
 /** True if a task seems to run on a driver that reports trouble, such as an engine that does not respond. */
-export function hasTroubledTasks(view: View, node: string): boolean {
+export function hasTroubledTasks(view: StoreView, node: string): boolean {
   const statuses = view.node(node)?.description?.driverStatus ?? {}
   if (Object.values(statuses).every(({ trouble }) => trouble === undefined)) return false
   return [...view.tasksOfNode(node)].some(
@@ -62,7 +62,7 @@ export class ReportWatermarks {
     return this.#nodes.get(node)?.untilMs ?? this.assumedUntilMs
   }
 
-  gapsOn(node: string): Gaps {
+  gapsOn(node: string): ObservationGaps {
     return this.#nodes.get(node)?.gaps ?? noGaps
   }
 
@@ -89,7 +89,7 @@ export class ReportWatermarks {
   }
 
   /** Records a heartbeat. Returns the period until the next one, which is at most `usualMs`. */
-  beat(node: string, nowMs: number, usualMs: number, observation?: Observation): number {
+  beat(node: string, nowMs: number, usualMs: number, observation?: ObservationReport): number {
     const mark = this.#of(node)
     const { lastReply, blindUntilMs = 0 } = mark
     const isFirst = lastReply === undefined || lastReply.isRegistration === true
@@ -126,7 +126,7 @@ export class ReportWatermarks {
   }
 
   /** A gap takes back nothing that a heartbeat has vouched for, so a task that has passed its monitor period stays passed. */
-  #recordGaps(mark: Watermark, reported: Gaps, nowMs: number): void {
+  #recordGaps(mark: Watermark, reported: ObservationGaps, nowMs: number): void {
     const { gaps: was = noGaps, vouchedMs } = mark
     if (reported.size + was.size === 0) return
     const omitted = stillOmitted(mark, reported, nowMs)
@@ -167,7 +167,7 @@ export class ReportWatermarks {
 /** A worker omits the gap of a task that has ended. The gap stays until that end is in the tables, or the task would seem to have passed. */
 function stillOmitted(
   { gaps = noGaps, omitted, untilMs }: Watermark,
-  reported: Gaps,
+  reported: ObservationGaps,
   nowMs: number,
 ): ReadonlyMap<string, number> {
   const tasks = [...gaps.keys()].filter((task) => !reported.has(task))
@@ -175,7 +175,7 @@ function stillOmitted(
 }
 
 /** The worker has measured the ages at some time between the leader's last reply and now. Each gap gets the wider bounds. */
-function gapsOf({ gaps }: Observation, repliedAtMs: number, nowMs: number): Gaps {
+function gapsOf({ gaps }: ObservationReport, repliedAtMs: number, nowMs: number): ObservationGaps {
   if (gaps.length === 0) return noGaps
   return new Map(
     gaps.flatMap(({ tasks, beganAgoMs, endedAgoMs, why }) => {
@@ -186,7 +186,7 @@ function gapsOf({ gaps }: Observation, repliedAtMs: number, nowMs: number): Gaps
 }
 
 /** The end of one gap varies a little from heartbeat to heartbeat, with the time in transit. */
-function hasChanged(was: Gap | undefined, { untilMs }: Gap): boolean {
+function hasChanged(was: ObservationGap | undefined, { untilMs }: ObservationGap): boolean {
   if (was === undefined) return true
   return was.untilMs === undefined || untilMs === undefined ? was.untilMs !== untilMs : untilMs > was.untilMs + lateMs
 }

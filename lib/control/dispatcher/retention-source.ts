@@ -2,30 +2,30 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { findLevel, levelOf } from '../../model/level.js'
-import { containerReuseLevel, type Retention, type RetentionUpdate } from '../../model/stacks/container-reuse.js'
-import type { Change } from '../../protocol/store/index.js'
-import type { View } from '../../protocol/store/view.js'
+import { type ContainerRetention, containerReuseLevel, type RetentionUpdate } from '../../model/stacks/container-reuse.js'
+import type { RecordChange } from '../../protocol/store/index.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { retentionOf } from './retention.js'
 
 /** A node that has missed an older removal keeps the stopped containers, and reports them. */
 const droppedMax = 1_000
 
 export class RetentionSource {
-  readonly #entries = new Map<string, Retention>()
+  readonly #entries = new Map<string, ContainerRetention>()
   /** Oldest first. */
   #dropped: readonly string[] = []
   #revision = 0
   #isEnabled = false
 
   /** Begins just before the level rises. After an upgrade and a reboot, the first assignments decide about the old containers. */
-  begin(view: View): void {
+  begin(view: StoreView): void {
     this.#isEnabled =
       levelOf(view.cluster) >= containerReuseLevel || findLevel(view.cluster, view.nodes()).level >= containerReuseLevel
     if (this.#isEnabled) for (const { id } of view.services()) this.#refresh(view, id)
   }
 
   /** Returns whether the workers need an update. */
-  apply(view: View, changes: readonly Change[]): boolean {
+  apply(view: StoreView, changes: readonly RecordChange[]): boolean {
     const before = this.#revision
     if (this.#isEnabled) for (const id of this.#servicesIn(changes)) this.#refresh(view, id)
     else if (changes.some(({ kind }) => kind === 'node' || kind === 'cluster')) this.begin(view)
@@ -33,10 +33,10 @@ export class RetentionSource {
   }
 
   /** The function returns everything at its first call, and then what has changed. Undefined stands for nothing. */
-  reader(view: View, node: string): () => RetentionUpdate | undefined {
+  reader(view: StoreView, node: string): () => RetentionUpdate | undefined {
     // A removed service's tasks stay until their node reports, so they prove a removal under an earlier leader.
     const removed = Array.from(view.sharesOfNode(node), ({ service }) => service).filter((id) => !view.service(id))
-    let sent = new Map<string, Retention | undefined>([...this.#dropped, ...removed].map((id) => [id, undefined]))
+    let sent = new Map<string, ContainerRetention | undefined>([...this.#dropped, ...removed].map((id) => [id, undefined]))
     let revision: number | undefined
     return () => {
       if (revision === this.#revision) return undefined
@@ -48,7 +48,7 @@ export class RetentionSource {
     }
   }
 
-  #servicesIn(changes: readonly Change[]): ReadonlySet<string> {
+  #servicesIn(changes: readonly RecordChange[]): ReadonlySet<string> {
     const services = new Set<string>()
     for (const change of changes) {
       if (change.kind === 'service') services.add((change.type === 'set' ? change.object : change.was).id)
@@ -59,7 +59,7 @@ export class RetentionSource {
     return services
   }
 
-  #refresh(view: View, id: string): void {
+  #refresh(view: StoreView, id: string): void {
     const service = view.service(id)
     const entry = service && retentionOf(view, service)
     if (isDeepStrictEqual(entry, this.#entries.get(id))) return

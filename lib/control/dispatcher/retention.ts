@@ -1,19 +1,19 @@
 /** Decides from the tables which containers of a service the nodes keep. Pure. */
 
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
-import { containerKeyOf, type RetainedSlot, type Retention } from '../../model/stacks/container-reuse.js'
+import { type ContainerRetention, containerKeyOf, type RetainedSlot } from '../../model/stacks/container-reuse.js'
 import { hasEnded } from '../../model/tasks/rollout.js'
-import { hasFailed, isTerminal, rank, type Task, taskId } from '../../model/tasks/task.js'
+import { hasFailed, isTerminal, type Task, taskId, taskStateRank } from '../../model/tasks/task.js'
 import { hasReason } from '../../model/tasks/task-status.js'
 import { chosenReplicas } from '../../model/traffic/handover.js'
 import { slotsInUse } from '../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 /** A lower number gives up on a container that only waits for its database. A higher number prolongs an outage. */
 const usualFailuresMax = 3
 
 /** Undefined if the service reuses no containers. */
-export function retentionOf(view: View, service: Service): Retention | undefined {
+export function retentionOf(view: StoreView, service: Service): ContainerRetention | undefined {
   const { id, rollout, kept = [] } = service
   const spec = view.spec(id, service.specVersion)
   // An automatic rollback returns to the container of an earlier version.
@@ -32,7 +32,7 @@ export function retentionOf(view: View, service: Service): Retention | undefined
   }
 }
 
-function keyOf(view: View, { id, discards = 0 }: Service, specVersion: number): string | undefined {
+function keyOf(view: StoreView, { id, discards = 0 }: Service, specVersion: number): string | undefined {
   const spec = view.spec(id, specVersion)
   const key = spec && containerKeyOf(spec)
   // On a routed network, the address and the host name belong to the task.
@@ -41,14 +41,14 @@ function keyOf(view: View, { id, discards = 0 }: Service, specVersion: number): 
 }
 
 /** A service that sleeps, or has made way for a successor, has no tasks but will fill its lowest slots again. */
-function slotNumbersOf(view: View, service: Service, { mode }: ResolvedServiceSpec): readonly number[] {
+function slotNumbersOf(view: StoreView, service: Service, { mode }: ResolvedServiceSpec): readonly number[] {
   const slots = new Set(slotsInUse(view, service))
   const count = service.autoscaled === undefined ? (chosenReplicas(service.spec) ?? mode.replicas) : 1
   for (let slot = 1; slots.size < count; slot++) slots.add(slot)
   return [...slots]
 }
 
-function retainedSlot(view: View, service: Service, slot: number): RetainedSlot {
+function retainedSlot(view: StoreView, service: Service, slot: number): RetainedSlot {
   const all = [...view.tasksOfSlot(service.id, slot)]
   const last = all.findLast(({ observed, desired }) => observed === 'running' && desired === 'running') ?? all.findLast(hasRun)
   const tasks = all.flatMap((task) => {
@@ -61,7 +61,7 @@ function retainedSlot(view: View, service: Service, slot: number): RetainedSlot 
 
 function hasRun(task: Task): boolean {
   const hasFailedToStart = hasFailed(task) && task.exitCode === undefined
-  return rank(task.observed) >= rank('running') && !hasFailedToStart && !hasReason(task, 'never-started')
+  return taskStateRank(task.observed) >= taskStateRank('running') && !hasFailedToStart && !hasReason(task, 'never-started')
 }
 
 /** The new container needs one of the restart attempts. Without any, the operator's next start gets it. */

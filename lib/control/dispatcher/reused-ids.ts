@@ -5,7 +5,7 @@
 
 import { levelOf } from '../../model/level.js'
 import { taskId } from '../../model/tasks/task.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 const creationTimesLevel = 8
 
@@ -14,7 +14,7 @@ export class ReusedIds {
   readonly #known = new Map<string, ReadonlySet<string>>()
   readonly #cleared = new Set<string>()
 
-  begin(view: View): void {
+  begin(view: StoreView): void {
     const nodes = [...view.nodes()]
     if (nodes.filter(({ role }) => role === 'manager').length !== 1) return
     for (const { id, role, description } of nodes) {

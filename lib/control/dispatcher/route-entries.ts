@@ -14,7 +14,7 @@ import {
   servedRoutes,
   servedSpecOf,
 } from '../../protocol/store/resources/service/served-routes.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import type { OpenSecret } from './assignments.js'
 
 /** All keys are service ids. */
@@ -28,7 +28,7 @@ export class RouteEntries {
   #served = new Map<string, ServedRoute[]>()
 
   /** Takes the services whose records or tasks have changed. Returns those whose entries must be read again. */
-  update(view: View, written: Iterable<string>, withChangedTasks: Iterable<string> = []): ReadonlySet<string> {
+  update(view: StoreView, written: Iterable<string>, withChangedTasks: Iterable<string> = []): ReadonlySet<string> {
     const due = new Set(written)
     for (const id of withChangedTasks) {
       const service = this.#live.has(id) ? view.service(id) : undefined
@@ -44,7 +44,7 @@ export class RouteEntries {
   }
 
   entryOf(
-    view: View,
+    view: StoreView,
     service: Service,
     open: OpenSecret,
   ): Pick<CatalogService, 'ports' | 'routes' | 'versions' | 'certificates' | 'users'> {
@@ -75,7 +75,7 @@ export class RouteEntries {
     return this.#earlier.get(service)?.find(({ taskVersions }) => taskVersions.includes(specVersion))?.version
   }
 
-  #read(view: View, id: string): void {
+  #read(view: StoreView, id: string): void {
     for (const each of [this.#live, this.#earlier, this.#changing]) each.delete(id)
     const service = view.service(id)
     const spec = service && view.spec(id, service.specVersion)
@@ -92,7 +92,7 @@ export class RouteEntries {
       )
   }
 
-  #servedOnChangingHosts(view: View): Map<string, ServedRoute[]> {
+  #servedOnChangingHosts(view: StoreView): Map<string, ServedRoute[]> {
     const hosts = new Set([...this.#changing.values()].flat())
     if (hosts.size === 0) return new Map()
     const wider = new Set([...hosts].flatMap(hostPatterns))

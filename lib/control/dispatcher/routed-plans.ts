@@ -2,7 +2,7 @@
 
 import { parseHostPort } from '../../base/host-port.js'
 import type { Node } from '../../model/nodes/node.js'
-import { type Block, blockRange, isActive } from '../../model/routed/allocate.js'
+import { type AddressBlock, blockRange, isActive } from '../../model/routed/allocate.js'
 import { defaultHostname } from '../../model/routed/hostname.js'
 import { mtuOf } from '../../model/routed/network.js'
 import type { PlannedPeer, RoutedPlan } from '../../model/routed/plan.js'
@@ -12,17 +12,17 @@ import type { CatalogTask } from '../../model/traffic/catalog.js'
 import { formatSubnet, subnetOf } from '../../model/traffic/subnet.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 import { lastWithdrawal, takesRoutedPlan } from '../../protocol/store/resources/routed/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 /** Undefined if the node needs no WireGuard device and has nothing to confirm. */
-export function routedPlanOf(view: View, id: string): RoutedPlan | undefined {
+export function routedPlanOf(view: StoreView, id: string): RoutedPlan | undefined {
   const [node, record] = [view.node(id), view.routedNode(id)]
   if (!view.hasRoutedNetworks && record === undefined) return undefined
   if (node === undefined || !takesRoutedPlan(node)) return undefined
   const all = view.routedBlocks()
   const own = all.filter((block) => block.node === id)
   const owned = own.filter(isActive)
-  const onNetworksOf = (some: readonly Block[]): readonly Block[] => {
+  const onNetworksOf = (some: readonly AddressBlock[]): readonly AddressBlock[] => {
     const networks = new Set(some.map(({ network }) => network))
     return all.filter(({ network }) => networks.has(network))
   }
@@ -42,7 +42,7 @@ export function routedPlanOf(view: View, id: string): RoutedPlan | undefined {
   }
 }
 
-function peersOf(view: View, blocks: readonly Block[]): readonly PlannedPeer[] {
+function peersOf(view: StoreView, blocks: readonly AddressBlock[]): readonly PlannedPeer[] {
   const byNode = new Map<string, string[]>()
   for (const block of blocks) byNode.set(block.node, [...(byNode.get(block.node) ?? []), rangeOf(block)])
   return [...byNode].flatMap(([id, ranges]) => {
@@ -54,12 +54,12 @@ function peersOf(view: View, blocks: readonly Block[]): readonly PlannedPeer[] {
   })
 }
 
-function rangeOf({ subnet, index }: Block): string {
+function rangeOf({ subnet, index }: AddressBlock): string {
   return formatSubnet(blockRange(subnetOf(subnet), index))
 }
 
 /** Adds the task's addresses to the spec that its worker receives. */
-export function withRoutedAddresses(view: View, { addresses }: Task, spec: AssignedTask['spec']): AssignedTask['spec'] {
+export function withRoutedAddresses(view: StoreView, { addresses }: Task, spec: AssignedTask['spec']): AssignedTask['spec'] {
   if (addresses === undefined) return spec
   const networks = spec.networks.map((ref) => {
     const [address, subnet] = [addresses[ref.id], view.routedNetwork(ref.id)?.routedSubnet]
@@ -69,7 +69,7 @@ export function withRoutedAddresses(view: View, { addresses }: Task, spec: Assig
 }
 
 /** The leader expands a host name's templates as the task's node does, so that every node can resolve the name. */
-export function routedEntryOf(view: View, task: Task, node: Node): Pick<CatalogTask, 'routed'> | undefined {
+export function routedEntryOf(view: StoreView, task: Task, node: Node): Pick<CatalogTask, 'routed'> | undefined {
   const { addresses, service, slot } = task
   const spec = addresses && view.spec(service, task.specVersion)
   if (addresses === undefined || spec === undefined) return undefined

@@ -4,14 +4,14 @@ import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import type { TaskObservation } from '../../model/command.js'
-import type { Rows, TaskRow } from '../../protocol/contract/peers/worker-rows.js'
-import type { View } from '../../protocol/store/view.js'
+import type { GossipTableView, TaskStatusRow } from '../../protocol/contract/peers/worker-rows.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { findInRows, type ObservedRow } from './observed-rows.js'
 
 export interface RowFollowerDeps {
-  readonly rows: Rows<TaskRow>
+  readonly rows: GossipTableView<TaskStatusRow>
   readonly clock: Clock
-  view(): View
+  view(): StoreView
   /** See `ReusedIds`. Only a session reports the state of such a task. */
   isDoubtful?(node: string, task: string): boolean
   /** Resolves when the updates are committed. */

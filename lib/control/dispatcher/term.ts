@@ -19,16 +19,16 @@ import {
   type Assignments,
   type BeatResponse,
   type ManagerAddress,
-  type Observation,
+  type ObservationReport,
   reportedStates,
   type SessionHello,
   type SessionOpened,
   type TaskReport,
 } from '../../protocol/contract/peers/session.js'
-import type { Rows, TaskRow } from '../../protocol/contract/peers/worker-rows.js'
+import type { GossipTableView, TaskStatusRow } from '../../protocol/contract/peers/worker-rows.js'
 import { storedPartOf } from '../../protocol/contract/peers/worker-rows.js'
 import type { Op } from '../../protocol/store/command.js'
-import type { Change, Store } from '../../protocol/store/index.js'
+import type { RecordChange, Store } from '../../protocol/store/index.js'
 import { AssignmentFeed, type OpenSecret } from './assignments.js'
 import { AwakeTime } from './awake-time.js'
 import { BudgetSource } from './budget-source.js'
@@ -66,7 +66,7 @@ export interface DispatcherDeps {
   /** Decrypts the secrets that tasks need. If omitted, no secret can be delivered. */
   readonly openSecret?: OpenSecret | undefined
   /** Task states that workers gossip. If omitted, states arrive only through sessions. */
-  readonly rows?: Rows<TaskRow> | undefined
+  readonly rows?: GossipTableView<TaskStatusRow> | undefined
   /** The leader's time. Default: the wall clock. */
   readonly time?: { now(): number } | undefined
   /** Called when a node has reported up to a time that a planner has requested. */
@@ -274,7 +274,7 @@ export class DispatcherTerm {
     }
   }
 
-  beat(node: string, session: string, agoMs = 0, observation?: Observation): BeatResponse {
+  beat(node: string, session: string, agoMs = 0, observation?: ObservationReport): BeatResponse {
     this.#markAlive(node, session, agoMs)
     this.#contacts.recordResponse(node)
     this.#sendWithheld(node, session)
@@ -458,7 +458,7 @@ export class DispatcherTerm {
     this.#cleanups.push(store.onWrite(['network', 'node', 'routedNode', 'routedBlock'], refresh))
   }
 
-  #changed(changes: readonly Change[]): void {
+  #changed(changes: readonly RecordChange[]): void {
     if (this.#withheld.size > 0) this.#recordWithheld()
     const touched = new Set<string>()
     for (const change of changes) {
@@ -496,7 +496,7 @@ export class DispatcherTerm {
     })
   }
 
-  #nodeChanged(change: Extract<Change, { kind: 'node' }>): void {
+  #nodeChanged(change: Extract<RecordChange, { kind: 'node' }>): void {
     if (change.type === 'removed') {
       this.#sessions.forget(change.was.id)
       this.watermarks.forget(change.was.id)
@@ -546,7 +546,7 @@ export class DispatcherTerm {
   }
 }
 
-function concernsManagers(change: Extract<Change, { kind: 'node' }>): boolean {
+function concernsManagers(change: Extract<RecordChange, { kind: 'node' }>): boolean {
   const next = change.type === 'set' ? change.object : undefined
   if (change.was?.role !== 'manager' && next?.role !== 'manager') return false
   return change.was?.role !== next?.role || change.was?.address !== next?.address

@@ -7,7 +7,7 @@ import type { Task } from '../../model/tasks/task.js'
 import type { AnyMethod } from '../../protocol/contract/control.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import type { Op } from '../../protocol/store/command.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import type { Reconciler, TrafficOf } from '../orchestrator/index.js'
 import type { CallContext, Handlers } from './api/handlers.js'
 import type { Controller } from './controllers/leadership.js'
@@ -48,7 +48,7 @@ export interface FeatureHooks {
   /** The operations with which a deploy of these specs would bind their data. */
   bindingsFor(specs: readonly ServiceSpec[], namespace: string): Promise<readonly Op[]>
   /** The operations that follow a write of a service, in its command. */
-  opsAfterWrite(view: View, namespace: string, service: string, spec: ServiceSpec): readonly Op[]
+  opsAfterWrite(view: StoreView, namespace: string, service: string, spec: ServiceSpec): readonly Op[]
   /** Returns a test for the nodes that do not respond although no leader can record that. Undefined while there is a leader. */
   unrecordedSilence(): ((node: Node) => boolean) | undefined
   openProblem(id: ProblemId): FoundProblem | undefined

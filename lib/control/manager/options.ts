@@ -3,17 +3,17 @@ import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/index.js'
 import type { Access } from '../../model/nodes/access.js'
-import type { Duplicate } from '../../model/nodes/duplicates.js'
+import type { DuplicatePeer } from '../../model/nodes/duplicates.js'
 import type { Availability } from '../../model/nodes/node.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
-import type { Params } from '../../protocol/contract/control.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 import type { NodeLine } from '../../protocol/contract/insight/logs.js'
 import type { Endpoints } from '../../protocol/contract/networks.js'
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
 import type { DialRequester } from '../../protocol/contract/peers/dials.js'
 import type { ProxyCaller } from '../../protocol/contract/peers/proxy.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
-import type { Rows, TaskRow } from '../../protocol/contract/peers/worker-rows.js'
+import type { GossipTableView, TaskStatusRow } from '../../protocol/contract/peers/worker-rows.js'
 import type { RaftRunnerOptions } from '../../raft/runner/index.js'
 import type { DispatcherDeps, MembershipView } from '../dispatcher/index.js'
 import type { ControlDeps } from './api/deps.js'
@@ -67,7 +67,7 @@ export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward
   /** Liveness according to SWIM. If undefined, only sessions and links are used. */
   readonly membership: MembershipView | undefined
   /** The task states that workers gossip to all managers, in addition to their session reports. */
-  readonly rows: Rows<TaskRow>
+  readonly rows: GossipTableView<TaskStatusRow>
   readonly watchEndpoints?: Endpoints['watch']
   /** A node's reported load. Undefined without a recent report. */
   load(node: string): NodeLoad | undefined
@@ -76,14 +76,14 @@ export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward
   /** Calls the listener when a node has reported its load. Returns a function that unsubscribes. */
   onLoad(listener: (node: string) => void): () => void
   /** Reads the logs of a task on this peer. */
-  localLogs(task: string, request: Params<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
+  localLogs(task: string, request: MethodParams<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
   /** Connects to an address and hangs up; never rejects. */
   readonly dial: NonNullable<DispatcherDeps['dial']>
   readonly sendToEngine: SendToEngine
   /** Reads the logs of a task on another node. */
   readonly remoteLogs: ControlDeps['agentLogs']
   /** What the peer's latest probes of its join addresses found. */
-  readonly duplicates?: () => readonly Duplicate[]
+  readonly duplicates?: () => readonly DuplicatePeer[]
   readonly requestDial: DialRequester
   readonly callProxy: ProxyCaller
   readonly callTask?: ControlDeps['callTask']

@@ -1,17 +1,17 @@
 /** What the finders of problems read, and what they return. */
 
-import type { Dial } from '../../model/nodes/dials.js'
-import type { Duplicate, Rivalry } from '../../model/nodes/duplicates.js'
+import type { DialResult } from '../../model/nodes/dials.js'
+import type { DuplicatePeer, NodeIdConflict } from '../../model/nodes/duplicates.js'
 import type { Node } from '../../model/nodes/node.js'
 import { isTerminal, type Task, taskId } from '../../model/tasks/task.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
 import type { ReportedLoad } from '../../protocol/contract/nodes.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import type { ControllerHealth } from './controllers/health.js'
 
 export interface ProblemContext {
-  readonly view: View
+  readonly view: StoreView
   /** On the leader's time, like the times of records. */
   readonly nowMs: number
   /** For duties, schedules and certificates, which follow the wall clock. */
@@ -33,7 +33,7 @@ export interface ProblemContext {
   /** The failed write after which the node's peer exited, if this manager has heard of one. */
   diskError?(node: string): string | undefined
   /** A failed dial of the node, or else a good one. Undefined if its address is untried. */
-  dialOf(node: string): Dial | undefined
+  dialOf(node: string): DialResult | undefined
   /** Why a task has no node, or has not been started. Only the leader knows. */
   waitsFor(task: Task): string | undefined
   /** A service's requests in the last 10 to 20 s. */
@@ -49,8 +49,8 @@ export interface ProblemContext {
   /** Undefined unless this manager leads. */
   readonly controllers: readonly Pick<ControllerHealth, 'name' | 'isWell' | 'lastingError'>[] | undefined
   /** The second clusters and clones that this manager detects. */
-  readonly duplicates?: readonly Duplicate[] | undefined
-  readonly rivals?: readonly Rivalry[] | undefined
+  readonly duplicates?: readonly DuplicatePeer[] | undefined
+  readonly rivals?: readonly NodeIdConflict[] | undefined
   /** Why the last delivery to the webhook failed. */
   readonly webhookFailure: string | undefined
 }

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Node } from '../../model/nodes/node.js'
 import type { ProxyCaller, ProxyRequest, ProxyResponse } from '../../protocol/contract/peers/proxy.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 /** `isUnknown`: the node gave no response, and `problem` says why. */
 export type NodeProxyResponse = ProxyResponse & { readonly node: Node; readonly isUnknown?: true }
@@ -30,11 +30,11 @@ const responseSchema = v.object({
 
 /** The leader's access to the proxies of the nodes. A failed request is returned as the node's `problem`. */
 export class NodeProxies {
-  readonly #view: () => View
+  readonly #view: () => StoreView
   readonly #clock: Clock
   readonly #send: ProxyCaller
 
-  constructor(view: () => View, clock: Clock, send: ProxyCaller) {
+  constructor(view: () => StoreView, clock: Clock, send: ProxyCaller) {
     this.#view = view
     this.#clock = clock
     this.#send = send

@@ -2,13 +2,13 @@
 
 import type { TaskReason } from '../../model/reasons/task.js'
 import { isTerminal, type Task } from '../../model/tasks/task.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { placementBlocker, summaryOf } from '../../scheduler/index.js'
 import { freshnessOf } from './update.js'
 import { ViewCache } from './view-cache.js'
 
 /** Undefined if the task is current or can be replaced. */
-export function blockedUpdateReason(view: View, task: Task): TaskReason | undefined {
+export function blockedUpdateReason(view: StoreView, task: Task): TaskReason | undefined {
   if (isTerminal(task.observed) || task.desired !== 'running' || task.node === undefined) return undefined
   const freshness = freshnessOf(view, task.service)
   if (freshness === undefined || freshness.isCurrent(task) || freshness.canReplace(task)) return undefined
@@ -24,7 +24,7 @@ export function blockedUpdateReason(view: View, task: Task): TaskReason | undefi
 
 const cache = new ViewCache<string | undefined>()
 
-function blockerOf(view: View, id: string): string | undefined {
+function blockerOf(view: StoreView, id: string): string | undefined {
   return cache.get(view, id, () => {
     const service = view.service(id)
     const report = service && placementBlocker(view, service)

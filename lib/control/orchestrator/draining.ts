@@ -6,7 +6,7 @@ import { isReachable } from '../../model/traffic/port.js'
 import { demandIn, demandOf } from '../../protocol/store/resources/namespace/demand.js'
 import { inUnit, quotaOf, surgeFactor } from '../../protocol/store/resources/namespace/quotas.js'
 import { sharesOf } from '../../protocol/store/resources/task/task-counts.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { policyOf } from './rollout/policy.js'
 import { isMeantToRun } from './task-predicates.js'
 import { ViewCache } from './view-cache.js'
@@ -15,7 +15,7 @@ const taskQuotas = ['tasks', 'cpus', 'memoryBytes', 'limitCpus', 'limitMemoryByt
 const fits = new ViewCache<boolean>()
 
 /** With start-first, a task that only finishes its open connections frees its slot. It keeps its reservations until it exits. */
-export function drainsOutsideSlot(view: View, task: Task): boolean {
+export function drainsOutsideSlot(view: StoreView, task: Task): boolean {
   if (isMeantToRun(task) || task.observed !== 'running') return false
   const [service, own] = [view.service(task.service), view.spec(task.service, task.specVersion)?.task]
   const spec = service && view.spec(service.id, service.specVersion)
@@ -28,7 +28,7 @@ export function drainsOutsideSlot(view: View, task: Task): boolean {
 }
 
 /** Without this bound, a tenant could pile up any number of draining tasks by deploying again and again. */
-function isWithinSurge(view: View, namespace: string): boolean {
+function isWithinSurge(view: StoreView, namespace: string): boolean {
   const [settings, used] = [view.namespace(namespace) ?? {}, { ...demandIn(view, namespace) }]
   for (const { id, spec } of view.servicesIn(namespace)) {
     for (const { specVersion, holding, meantToRun } of sharesOf(view.taskCounts(id))) {

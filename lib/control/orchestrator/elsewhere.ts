@@ -2,7 +2,7 @@
 
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { couldRun, speaksAgainstNode, volumeOwnersFor } from '../../scheduler/index.js'
 import { ViewCache } from './view-cache.js'
 
@@ -10,7 +10,7 @@ import { ViewCache } from './view-cache.js'
  * Decides when to try a rejected task on another node. Returns `later` if `last` went to a node already known to reject it,
  * because the untried nodes had no capacity. Returns undefined if every suitable node has been tried.
  */
-export function nextNode(view: View, service: Service, spec: ResolvedServiceSpec, last: Task): 'now' | 'later' | undefined {
+export function nextNode(view: StoreView, service: Service, spec: ResolvedServiceSpec, last: Task): 'now' | 'later' | undefined {
   if (last.observed !== 'rejected' || last.node === undefined || last.pinnedNode !== undefined) return undefined
   if (volumeOwnersFor(view, last).length > 0) return undefined
   const tried = triedNodes(view, service.id, last.specVersion)
@@ -25,7 +25,7 @@ export function nextNode(view: View, service: Service, spec: ResolvedServiceSpec
 const cache = new ViewCache<ReadonlyMap<string, number>>()
 
 /** The nodes that rejected this version or on which it failed early, each with the time of its first failure. */
-function triedNodes(view: View, service: string, specVersion: number): ReadonlyMap<string, number> {
+function triedNodes(view: StoreView, service: string, specVersion: number): ReadonlyMap<string, number> {
   return cache.get(view, `${service} ${specVersion}`, () => {
     const nodes = new Map<string, number>()
     for (const task of view.taskCounts(service).failures) {

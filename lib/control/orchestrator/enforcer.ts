@@ -8,11 +8,11 @@
 import type { TaskObservation } from '../../model/command.js'
 import { type GenericNeeds, scarceKindOf } from '../../model/nodes/generic.js'
 import type { Node } from '../../model/nodes/node.js'
-import { addResources, fits, noResources, type Resources, subtractResources } from '../../model/spec/resources.js'
+import { addResources, noResources, type Resources, resourcesFit, subtractResources } from '../../model/spec/resources.js'
 import { isTerminal, type Task } from '../../model/tasks/task.js'
 import { taskStatus } from '../../model/tasks/task-status.js'
 import type { Op } from '../../protocol/store/command.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { maySuit, type SpecReader, specReader } from '../../scheduler/index.js'
 import { fencesItself } from './fencing.js'
 import { emptyStep, type PlanStep } from './plan.js'
@@ -20,7 +20,7 @@ import { movableFromStalled } from './stalled-nodes.js'
 import { isMeantToRun, isMigrating, isServing, movesWithinBudget } from './task-predicates.js'
 
 /** Plans every ready and active node, one per step. */
-export function* planEnforcement(view: View): Generator<PlanStep, void> {
+export function* planEnforcement(view: StoreView): Generator<PlanStep, void> {
   const specOf = specReader(view)
   for (const node of [...view.nodes()]) {
     // Their replacements wait until the node confirms the stop, which needs no disk.
@@ -43,7 +43,7 @@ export function* planEnforcement(view: View): Generator<PlanStep, void> {
 }
 
 /** True if no task has to leave the node. This is the usual case, and counts suffice to establish it. */
-function isInOrder(view: View, node: Node, specOf: SpecReader): boolean {
+function isInOrder(view: StoreView, node: Node, specOf: SpecReader): boolean {
   let cpuNanos = 0
   let memoryBytes = 0
   const generic: [GenericNeeds, number][] = []
@@ -56,10 +56,10 @@ function isInOrder(view: View, node: Node, specOf: SpecReader): boolean {
     memoryBytes += reserve.memoryBytes * share.meantToRun
   }
   if (generic.length > 0 && scarceKindOf(node.description?.generic, generic) !== undefined) return false
-  return node.description === undefined || fits({ cpuNanos, memoryBytes }, node.description.resources)
+  return node.description === undefined || resourcesFit({ cpuNanos, memoryBytes }, node.description.resources)
 }
 
-function displaced(view: View, node: Node, specOf: SpecReader): readonly Task[] {
+function displaced(view: StoreView, node: Node, specOf: SpecReader): readonly Task[] {
   const tasks = [...view.tasksOfNode(node.id)].filter((task) => isMeantToRun(task) && !isTerminal(task.observed))
   // A migration finishes where it is. The service's planner moves the others, replacement first.
   const isSpared = (task: Task): boolean => isMigrating(view, task) || (isServing(task) && movesWithinBudget(view, task))
@@ -96,7 +96,7 @@ function tooMany(node: Node, tasks: readonly Task[], specOf: SpecReader): Task[]
   let reserved = tasks.map(reserveOf).reduce(addResources, noResources)
   const out: Task[] = []
   for (const task of [...tasks].sort((a, b) => b.handle - a.handle)) {
-    if (fits(reserved, capacity)) break
+    if (resourcesFit(reserved, capacity)) break
     const reserve = reserveOf(task)
     const helps =
       (reserve.cpuNanos > 0 && reserved.cpuNanos > capacity.cpuNanos) ||

@@ -3,9 +3,9 @@
  * `selfFenceAfterMs`, plus the stop grace period, plus margins for clock drift and the kill. Pure.
  */
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
-import type { Reports } from '../../model/tasks/reports.js'
+import type { NodeReports } from '../../model/tasks/reports.js'
 import { isTerminal, type Task } from '../../model/tasks/task.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 /**
  * Milliseconds since this leader last replied to the node, or since its term began.
@@ -16,7 +16,7 @@ export interface NodeSilence {
   /** True until the node has reported its tasks to this leader. Until then the tables may be out of date about them. */
   readonly isUnreported?: (node: string) => boolean
   /** Default: `instantReports`. */
-  readonly reports?: Reports
+  readonly reports?: NodeReports
 }
 
 /** Treats every node as just contacted, so a task counts as stopped only when its node reports that. */
@@ -35,12 +35,12 @@ export function fencedAfterMs({ stopGraceMs }: ResolvedServiceSpec['task'], self
 }
 
 /** True if the task stops when its node loses the managers. Uses the task's own spec version, because the worker does too. */
-export function fencesItself(view: View, task: Task): boolean {
+export function fencesItself(view: StoreView, task: Task): boolean {
   return view.spec(task.service, task.specVersion)?.task.selfFenceAfterMs !== undefined
 }
 
 /** Milliseconds until the task has certainly stopped if its node stays silent. 0 if it has stopped or is not self-fencing. */
-export function fencedInMs(view: View, task: Task, silence: NodeSilence): number {
+export function fencedInMs(view: StoreView, task: Task, silence: NodeSilence): number {
   if (task.node === undefined || isReportedEnded(view, task)) return 0
   const spec = view.spec(task.service, task.specVersion)?.task
   if (spec?.selfFenceAfterMs === undefined) return 0
@@ -51,7 +51,7 @@ export function fencedInMs(view: View, task: Task, silence: NodeSilence): number
  * The leader sets `orphaned` without a report. For an existing node it waits for the fence first, but removing a node orphans its
  * tasks at once, so those tasks may still run.
  */
-function isReportedEnded(view: View, { observed, node }: Task): boolean {
+function isReportedEnded(view: StoreView, { observed, node }: Task): boolean {
   return isTerminal(observed) && (observed !== 'orphaned' || (node !== undefined && view.node(node) !== undefined))
 }
 
@@ -59,7 +59,7 @@ function isReportedEnded(view: View, { observed, node }: Task): boolean {
  * The time by which all these tasks have certainly stopped, or -Infinity if they already have.
  * Each contact with a task's node postpones this time, until the node reports the task's end.
  */
-export function fencedUntilMs(view: View, tasks: readonly Task[], silence: NodeSilence, nowMs: number): number {
+export function fencedUntilMs(view: StoreView, tasks: readonly Task[], silence: NodeSilence, nowMs: number): number {
   const inMs = tasks.reduce((most, task) => Math.max(most, fencedInMs(view, task, silence)), 0)
   return inMs === 0 ? Number.NEGATIVE_INFINITY : nowMs + inMs
 }

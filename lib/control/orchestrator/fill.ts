@@ -2,7 +2,7 @@
 
 import { earlier } from '../../base/clock.js'
 import { isTerminal, type Task, wasDisplaced } from '../../model/tasks/task.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { fencedUntilMs, type NodeSilence } from './fencing.js'
 import { delayAfterQuarantineMs, isQuarantined } from './node-death.js'
 import { TaskChanges } from './plan.js'
@@ -106,14 +106,14 @@ export class SlotFiller {
 }
 
 /** The delay after a rejection only paces the attempts to prepare. Once one has worked, for example a pull, its task starts. */
-function hasOvercomeRejection(view: View, task: Task, before: Task | undefined): boolean {
+function hasOvercomeRejection(view: StoreView, task: Task, before: Task | undefined): boolean {
   if (task.observed !== 'ready' || before?.observed !== 'rejected' || wasDisplaced(before)) return false
   const restart = view.spec(task.service, task.specVersion)?.restart
   return restart !== undefined && !isQuarantined(task, restart)
 }
 
 /** A start time cannot be changed, so a quarantine ends early by replacing the waiting task. Returns the replacement's start time. */
-export function startAfterQuarantine(view: View, slot: Slot, task: Task, nowMs: number): number | undefined {
+export function startAfterQuarantine(view: StoreView, slot: Slot, task: Task, nowMs: number): number | undefined {
   const restart = view.spec(task.service, task.specVersion)?.restart
   const delayMs = restart && delayAfterQuarantineMs(view, slot.tasks, task, restart)
   return delayMs === undefined || nowMs + delayMs >= (task.startAfterMs ?? 0) ? undefined : nowMs + delayMs

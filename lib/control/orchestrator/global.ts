@@ -7,8 +7,8 @@ import type { Node } from '../../model/nodes/node.js'
 import { meetsConstraints } from '../../model/spec/constraints.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
-import type { View } from '../../protocol/store/view.js'
-import { breaks, isInService, rulesForStaying } from '../../scheduler/index.js'
+import type { StoreView } from '../../protocol/store/view.js'
+import { breaksAffinity, isInService, rulesForStaying } from '../../scheduler/index.js'
 import { isLingering } from './task-predicates.js'
 import type { SlotState } from './update.js'
 
@@ -20,7 +20,7 @@ export interface GlobalSlots {
 }
 
 /** @param all Every slot of the service that has tasks. */
-export function globalSlots(view: View, spec: ResolvedServiceSpec, all: readonly SlotState[]): GlobalSlots {
+export function globalSlots(view: StoreView, spec: ResolvedServiceSpec, all: readonly SlotState[]): GlobalSlots {
   const unserved = new Set(nodesFor(view, spec))
   const suitsNoNode = unserved.size === 0
   const slotStates: SlotState[] = []
@@ -45,33 +45,33 @@ export function globalSlots(view: View, spec: ResolvedServiceSpec, all: readonly
 }
 
 /** The number of slots that should have a task of this spec now, in any mode. */
-export function desiredOf(view: View, spec: ResolvedServiceSpec): number {
+export function desiredOf(view: StoreView, spec: ResolvedServiceSpec): number {
   return spec.mode.isGlobal ? nodesFor(view, spec).length : spec.mode.replicas
 }
 
 /** True if the service asks for no task now. A global service whose constraints exclude the nodes of its tasks still does. */
-export function isIdle(view: View, service: string, spec: ResolvedServiceSpec): boolean {
+export function isIdle(view: StoreView, service: string, spec: ResolvedServiceSpec): boolean {
   if (desiredOf(view, spec) > 0) return false
   return !spec.mode.isGlobal || ![...view.runningOfService(service).keys()].some((node) => isInService(view.node(node)))
 }
 
 /** True for a global task whose node takes no tasks now. Its slot is neither restarted nor updated until the node does. */
-export function isSuspended(view: View, { pinnedNode, desired }: Task): boolean {
+export function isSuspended(view: StoreView, { pinnedNode, desired }: Task): boolean {
   return pinnedNode !== undefined && desired !== 'remove' && !isInService(view.node(pinnedNode))
 }
 
 /** Resources and ports do not count here. A node that lacks them gets a pending task, which gives the reason. */
-function nodesFor(view: View, spec: ResolvedServiceSpec): readonly string[] {
+function nodesFor(view: StoreView, spec: ResolvedServiceSpec): readonly string[] {
   const { task, placement } = spec
   const rules = rulesForStaying(view, spec)
   return [...view.nodes()]
     .filter((node) => isInService(node) && node.description?.drivers.includes(task.driver))
-    .filter((node) => meetsConstraints(node, placement.constraints) && !rules.some((rule) => breaks(rule, node.id)))
+    .filter((node) => meetsConstraints(node, placement.constraints) && !rules.some((rule) => breaksAffinity(rule, node.id)))
     .map(({ id }) => id)
 }
 
 /** A paused or down node keeps its slot. A drained node keeps a lingering task, and finished work, which must not run again. */
-function keepsSlot(view: View, node: Node | undefined, { occupancy }: SlotState): boolean {
+function keepsSlot(view: StoreView, node: Node | undefined, { occupancy }: SlotState): boolean {
   if (node === undefined || isInService(node)) return false
   if (occupancy.state === 'filled' && isLingering(view, occupancy.task)) return true
   return node.availability !== 'drain' || (occupancy.state === 'ended' && occupancy.decision.kind === 'finished')

@@ -5,7 +5,7 @@ import { levelOf } from '../../model/level.js'
 import { isScaledOrRelabelled, type Service, type ServiceSpec } from '../../model/spec/service.js'
 import { isServer, modeOfService } from '../../model/stacks/stack-mode.js'
 import type { Op } from '../../protocol/store/command.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
 import { overdueOf } from './jobs/run.js'
 import { isQuarantined } from './node-death.js'
@@ -18,7 +18,7 @@ import type { Slot } from './slots.js'
  * exhausted or in a restart delay. Empty if no attempt was used, so that a deploy without changes writes nothing.
  * @param service Service id.
  */
-export function newTry(view: View, service: string): readonly Op[] {
+export function newTry(view: StoreView, service: string): readonly Op[] {
   const record = view.service(service)
   // Managers at level 1 lack this operation. There, only a changed spec resets the attempts.
   if (record === undefined || levelOf(view.cluster) < 2) return []
@@ -32,7 +32,7 @@ export function newTry(view: View, service: string): readonly Op[] {
  * does not.
  * @param spec The spec that is written. Default: the current spec again.
  */
-export function newDeploy(view: View, service: string, spec?: ServiceSpec): readonly Op[] {
+export function newDeploy(view: StoreView, service: string, spec?: ServiceSpec): readonly Op[] {
   const was = view.service(service)
   if (was === undefined || isScaledOrRelabelled(was.spec, spec ?? was.spec)) return newTry(view, service)
   const { phase, isPausedByRequest } = was.rollout ?? {}
@@ -42,12 +42,12 @@ export function newDeploy(view: View, service: string, spec?: ServiceSpec): read
   return [...newTry(view, service), ...(phase === 'paused' && !isPausedByRequest ? [resume] : [])]
 }
 
-function isStoppedServer(view: View, { id, spec }: Service): boolean {
+function isStoppedServer(view: StoreView, { id, spec }: Service): boolean {
   if (modeOfService(spec) !== 'compose' || spec.mode?.job !== undefined) return false
   return isServer(spec) && [...view.taskCounts(id).eventful].some((slot) => slotEnd(view, id, slot)?.kind === 'finished')
 }
 
-function hasUsed(view: View, record: Service): boolean {
+function hasUsed(view: StoreView, record: Service): boolean {
   const restart = view.spec(record.id, record.specVersion)?.restart
   if (preDeployGate(view, record).state === 'failed') return true
   if (record.spec.mode?.schedule === undefined && overdueOf(record) !== undefined) return true
@@ -64,7 +64,7 @@ function hasUsed(view: View, record: Service): boolean {
   return false
 }
 
-function hasUsedAttempts(view: View, { id, specVersion }: Service, { number, tasks }: Slot): boolean {
+function hasUsedAttempts(view: StoreView, { id, specVersion }: Service, { number, tasks }: Slot): boolean {
   const ofVersion = tasks.filter((task) => task.specVersion === specVersion && task.desired !== 'remove')
   if (ofVersion.some((task) => task.observed !== 'complete' && countsAsAttempt(tasks, task))) return true
   return slotEnd(view, id, number)?.kind === 'exhausted'

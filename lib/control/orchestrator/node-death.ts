@@ -6,7 +6,7 @@ import type { Node } from '../../model/nodes/node.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import { endedWithNode, isTerminal, settledMs, type Task } from '../../model/tasks/task.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { delayMostMs, nextDelayMs, runTimeMs } from './restart-delay.js'
 import { ViewCache } from './view-cache.js'
 
@@ -33,7 +33,7 @@ const quarantineMs = 10 * 60_000
 type Restart = Pick<ResolvedServiceSpec['restart'], 'delayMs' | 'attemptsMax'>
 
 /** True when the task's node died, or was lost, with the task on it; false when the node shut down gracefully. */
-export function diedWithNode(view: View, task: Task): boolean {
+export function diedWithNode(view: StoreView, task: Task): boolean {
   // A task that was still waiting to start cannot have killed the node, or its engine.
   if (isTerminal(task.observed)) return endedWithNode(task) && (task.startAfterMs ?? 0) <= task.observedAtMs
   const node = nodeOf(view, task)
@@ -41,12 +41,12 @@ export function diedWithNode(view: View, task: Task): boolean {
   return task.desired !== 'ready' && (task.startAfterMs ?? 0) <= node.stateAtMs
 }
 
-function nodeOf(view: View, { node }: Task): Node | undefined {
+function nodeOf(view: StoreView, { node }: Task): Node | undefined {
   return node === undefined ? undefined : view.node(node)
 }
 
 /** The consecutive attempts up to `last` whose nodes died within a minute of their start, newest first. */
-function deathsInARow(view: View, tasks: readonly Task[], last: Task): readonly Task[] {
+function deathsInARow(view: StoreView, tasks: readonly Task[], last: Task): readonly Task[] {
   const deaths: Task[] = []
   for (const task of tasks.filter(({ generation }) => generation <= last.generation).reverse()) {
     if (isSameDeath(task, deaths.at(-1)) || (task !== last && endedInDelay(tasks, task))) continue
@@ -70,12 +70,12 @@ function isSameDeath(task: Task, later: Task | undefined): boolean {
   return !isTerminal(task.observed) || (task.specVersion !== later.specVersion && task.observedAtMs === later.observedAtMs)
 }
 
-function survivedMs(view: View, tasks: readonly Task[], task: Task): number {
+function survivedMs(view: StoreView, tasks: readonly Task[], task: Task): number {
   return runTimeMs(tasks, task, isTerminal(task.observed) ? undefined : nodeOf(view, task)?.stateAtMs)
 }
 
 /** Milliseconds before the next attempt may start, growing with each death. Undefined if the task is not suspected. */
-export function delayAfterDeathsMs(view: View, tasks: readonly Task[], last: Task, restart: Restart): number | undefined {
+export function delayAfterDeathsMs(view: StoreView, tasks: readonly Task[], last: Task, restart: Restart): number | undefined {
   const deaths = deathsInARow(view, tasks, last)
   if (deaths.length < 2) return undefined
   const runsElsewhere = isOutlivedByReplica(view, last)
@@ -99,7 +99,12 @@ export function isQuarantined({ desired, startAfterMs = 0, createdAtMs }: Task, 
 }
 
 /** The delay for the replacement of a quarantined task, once enough nodes are back. Undefined if the task keeps its start time. */
-export function delayAfterQuarantineMs(view: View, tasks: readonly Task[], task: Task, restart: Restart): number | undefined {
+export function delayAfterQuarantineMs(
+  view: StoreView,
+  tasks: readonly Task[],
+  task: Task,
+  restart: Restart,
+): number | undefined {
   if (!isQuarantined(task, restart)) return undefined
   const last = lastBefore(tasks, task)
   const delayMs = (last && delayAfterDeathsMs(view, tasks, last, restart)) ?? restart.delayMs
@@ -114,7 +119,7 @@ function lastBefore(tasks: readonly Task[], task: Task): Task | undefined {
 const oldestStart = new ViewCache<number>()
 
 /** True if a replica of the same version has been running on a healthy node since before this attempt was created. */
-function isOutlivedByReplica(view: View, { service, specVersion, createdAtMs }: Task): boolean {
+function isOutlivedByReplica(view: StoreView, { service, specVersion, createdAtMs }: Task): boolean {
   const sinceMs = oldestStart.get(view, `${service} ${specVersion}`, () => {
     let oldestMs = Number.POSITIVE_INFINITY
     for (const task of view.tasksOfService(service)) {
@@ -135,7 +140,7 @@ interface Toll {
 
 const tolls = new ViewCache<Toll>()
 
-function tollOf(view: View, service: string): Toll {
+function tollOf(view: StoreView, service: string): Toll {
   return tolls.get(view, service, () => {
     const isCause = (task: Task): boolean =>
       task.service === service && !isTerminal(task.observed) && diedWithNode(view, task) && survivedMs(view, [], task) < settledMs
@@ -149,7 +154,7 @@ function tollOf(view: View, service: string): Toll {
 }
 
 /** The `task why` text for a slot's newest attempt after two or more node deaths. Undefined once the attempt has run a minute. */
-export function deathsText(view: View, task: Task, nowMs: number): string | undefined {
+export function deathsText(view: StoreView, task: Task, nowMs: number): string | undefined {
   const tasks = [...view.tasksOfSlot(task.service, task.slot)].filter(({ desired }) => desired !== 'remove')
   if (tasks.at(-1)?.handle !== task.handle || (task.observed === 'running' && nowMs - task.observedAtMs >= settledMs))
     return undefined

@@ -2,7 +2,7 @@
 
 import { isTerminal, type Task } from '../../model/tasks/task.js'
 import type { Op } from '../../protocol/store/command.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 /** One self-contained step of a plan. The caller may yield to the event loop between steps. */
 export interface PlanStep {
@@ -12,7 +12,7 @@ export interface PlanStep {
 }
 
 /** Pure: reads the view lazily, one service or one bounded piece per step. */
-export type Planner = (view: View, nowMs: number) => Iterable<PlanStep>
+export type Planner = (view: StoreView, nowMs: number) => Iterable<PlanStep>
 
 export const emptyStep: PlanStep = { ops: [], wakeAtMs: undefined }
 
@@ -29,7 +29,7 @@ export function* inSteps<Item>(items: Iterable<Item>, visit: (item: Item) => unk
 }
 
 /** The tasks of removed services, in pieces of one step each. */
-export function* leftoversOf(view: View): Generator<readonly Task[], void> {
+export function* leftoversOf(view: StoreView): Generator<readonly Task[], void> {
   let tasks: Task[] = []
   for (const service of [...view.servicesOfTasks()].filter((id) => view.service(id) === undefined)) {
     for (const task of view.tasksOfService(service)) {

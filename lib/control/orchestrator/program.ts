@@ -3,13 +3,13 @@
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { haveSameProgram } from '../../model/spec/spec-change.js'
 import { canaryRoleOf } from '../../protocol/store/resources/service/canary-role.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 /**
  * True if this spec version has the service's current task template. Placement and restart policy are ignored.
  * Versions from before a `service.restart` of all tasks always count as different.
  */
-export function isSameProgram(view: View, service: Service, spec: ResolvedServiceSpec, specVersion: number): boolean {
+export function isSameProgram(view: StoreView, service: Service, spec: ResolvedServiceSpec, specVersion: number): boolean {
   if (specVersion === service.specVersion) return true
   if (specVersion < (service.restartedVersion ?? 0)) return false
   const own = view.spec(service.id, specVersion)
@@ -20,7 +20,7 @@ export function isSameProgram(view: View, service: Service, spec: ResolvedServic
  * True if the tasks of this earlier version run what a good version ran, with the same environment, secrets and mounts. Its number
  * does not matter, because a rollback restores a template under a new one. A restart of all tasks may load other code.
  */
-export function runsGoodProgram(view: View, service: Service, specVersion: number): boolean {
+export function runsGoodProgram(view: StoreView, service: Service, specVersion: number): boolean {
   const { id, kept = [] } = service
   const [own, replaced] = [view.spec(id, specVersion), kept.find((version) => version.specVersion >= specVersion)]
   if (own === undefined || replaced === undefined || canaryRoleOf(view, service, specVersion) !== undefined) return false

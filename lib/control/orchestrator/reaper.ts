@@ -9,7 +9,7 @@ import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import { isTerminal, settledMs, type Task } from '../../model/tasks/task.js'
 import { taskStatus } from '../../model/tasks/task-status.js'
 import { foldersReadBy } from '../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { speaksAgainstNode } from '../../scheduler/index.js'
 import { fencedInMs, type NodeSilence, noSilence } from './fencing.js'
 import { emptyStep, inSteps, leftoversOf, type PlanStep } from './plan.js'
@@ -24,7 +24,7 @@ export const orphanAfterMs = 24 * 60 * 60_000
 export const missedForMs = 60 * 60_000
 
 /** Plans every service, then tasks of removed services, then nodes that are long down. */
-export function* planReaping(view: View, nowMs: number, silence: NodeSilence = noSilence): Generator<PlanStep, void> {
+export function* planReaping(view: StoreView, nowMs: number, silence: NodeSilence = noSilence): Generator<PlanStep, void> {
   const history = view.cluster?.settings.taskHistory ?? defaultClusterSettings.taskHistory
   for (const id of Array.from(view.services(), (service) => service.id)) {
     if (!hasSlotsToTidy(view, id, history)) continue
@@ -56,13 +56,13 @@ export function* planReaping(view: View, nowMs: number, silence: NodeSilence = n
 }
 
 /** A new slot has nothing to delete, and neither has a steady slot unless its history is too long. */
-function slotsToTidy(view: View, service: string, history: number): Iterable<number> {
+function slotsToTidy(view: StoreView, service: string, history: number): Iterable<number> {
   const { eventful, histories } = view.taskCounts(service)
   const crowded = [...histories].filter(([length]) => length > history)
   return crowded.length === 0 ? eventful : new Uint32Array([...eventful, ...crowded.flatMap(([, slots]) => [...slots])]).sort()
 }
 
-function hasSlotsToTidy(view: View, service: string, history: number): boolean {
+function hasSlotsToTidy(view: StoreView, service: string, history: number): boolean {
   const { eventful, histories } = view.taskCounts(service)
   for (const length of histories.keys()) if (length > history) return true
   return eventful.size > 0
@@ -74,11 +74,11 @@ function removal(tasks: readonly Task[]): PlanStep {
 }
 
 /** A task marked for removal can be deleted once it has ended, or once its node is removed and can no longer report. */
-function mayGo(view: View, task: Task): boolean {
+function mayGo(view: StoreView, task: Task): boolean {
   return isOver(task) || (task.node !== undefined && view.node(task.node) === undefined)
 }
 
-function forgettable(view: View, { tasks }: Slot, { restart }: ResolvedServiceSpec, history: number): Task[] {
+function forgettable(view: StoreView, { tasks }: Slot, { restart }: ResolvedServiceSpec, history: number): Task[] {
   if (tasks.every(isMeantToRun)) return []
   const retained = tasks.filter((task) => task.desired !== 'remove')
   const gone = tasks.filter((task) => task.desired === 'remove' && mayGo(view, task))
@@ -132,7 +132,7 @@ function failurePerNode(slots: readonly Slot[], specVersion: number): ReadonlySe
 }
 
 /** Orphans a node's tasks after `orphanAfterMs`. Until then the node may return and report their states. */
-function planOrphans(view: View, id: string, nowMs: number, silence: NodeSilence): PlanStep {
+function planOrphans(view: StoreView, id: string, nowMs: number, silence: NodeSilence): PlanStep {
   const node = view.node(id)
   if (node === undefined || node.state !== 'down') return { ops: [], wakeAtMs: undefined }
   const tasks = [...view.tasksOfNode(id)].filter((task) => !isTerminal(task.observed))

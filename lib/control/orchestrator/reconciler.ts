@@ -11,7 +11,7 @@ import { type Clock, earlier } from '../../base/clock.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { taskText } from '../../model/tasks/task-status.js'
 import type { Op } from '../../protocol/store/command.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { type PlacementReport, placementSteps, reportKeyOf, summaryOf } from '../../scheduler/index.js'
 import { chunksOf, planChunkBytesMax, sizeOf, taskOpsMax } from './chunks.js'
 import { planEnforcement } from './enforcer.js'
@@ -30,7 +30,7 @@ import { waitsFor } from './waiting.js'
 
 export interface ReconcilerDeps {
   /** Returns the current tables. Called again for each planner. */
-  readonly view: () => View
+  readonly view: () => StoreView
   /** Calls the listener after every change to the tables. Returns a function that unsubscribes. */
   readonly onChange: (listener: () => void) => () => void
   /** Proposes one command and resolves when it is applied locally. An outcome with `ok: false` counts as a failure. */

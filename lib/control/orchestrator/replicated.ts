@@ -15,7 +15,7 @@ import { isUnderWay, wasUnobserved } from '../../model/tasks/rollout.js'
 import type { Task } from '../../model/tasks/task.js'
 import { portWaitOf } from '../../protocol/store/resources/service/port-wait.js'
 import { stopOf } from '../../protocol/store/resources/service/stopped.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { parkingOps } from './autoscale/parking.js'
 import { type NodeSilence, noSilence } from './fencing.js'
 import { SlotFiller } from './fill.js'
@@ -41,7 +41,7 @@ import { nextReplacements, TaskFreshness } from './update.js'
 
 /** Plans each service in turn, then ends overdue drains and removes the tasks of services that are gone. */
 export function* planServices(
-  view: View,
+  view: StoreView,
   nowMs: number,
   silence: NodeSilence = noSilence,
   traffic?: TrafficOf,
@@ -67,7 +67,7 @@ export function* planServices(
 }
 
 /** Records that a task template has passed its dependencies, so that a later migration blocks neither its restarts nor its runs. */
-function* planPassing(view: View, id: string): Generator<PlanStep, void> {
+function* planPassing(view: StoreView, id: string): Generator<PlanStep, void> {
   const service = view.service(id)
   if (!service?.spec.dependsOn?.length || service.hasPassed || service.stopped || levelOf(view.cluster) < migrationStepsLevel)
     return
@@ -82,7 +82,7 @@ function* planPassing(view: View, id: string): Generator<PlanStep, void> {
  * event loop. A task that changes between steps is treated as if it had changed just after the plan.
  */
 export function* planService(
-  view: View,
+  view: StoreView,
   service: Service,
   nowMs: number,
   silence: NodeSilence,

@@ -9,7 +9,7 @@ import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { awaitedUntilMs } from '../../model/tasks/outliving.js'
 import { endedByNodeDeathOrStop, endedByOwnFault, isTerminal, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import { defaultDrainMs, isReachable } from '../../model/traffic/port.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { nodeIsLost } from '../../scheduler/index.js'
 import { drainsOutsideSlot } from './draining.js'
 import { nextNode } from './elsewhere.js'
@@ -26,7 +26,7 @@ export type RestartDecision =
 
 /** Decides what follows `last`, given that the slot has no other live, started task. `tasks` is the whole slot, oldest first. */
 export function restartDecisionAfter(
-  view: View,
+  view: StoreView,
   tasks: readonly Task[],
   last: Task,
   service: Service,
@@ -72,7 +72,7 @@ function wasStopped({ startedAtMs }: Service, { desired, observed, createdAtMs }
 
 /** A moved task starts at once, unless it was still in a delay or is suspected of killing its nodes. */
 function startAfterMove(
-  view: View,
+  view: StoreView,
   tasks: readonly Task[],
   last: Task,
   restart: ResolvedServiceSpec['restart'],
@@ -103,7 +103,7 @@ function exhaustionReason(
 /**
  * True if the task kept running through a spec change that did not affect it. The new restart policy then applies to the task.
  */
-function wasLetStay(view: View, last: Task, service: Service, spec: ResolvedServiceSpec): boolean {
+function wasLetStay(view: StoreView, last: Task, service: Service, spec: ResolvedServiceSpec): boolean {
   if (!isSameProgram(view, service, spec, last.specVersion)) return false
   if (isTerminal(last.observed) && !(endedSince(service, last) && endedByItself(last))) return false
   const node = last.node === undefined ? undefined : view.node(last.node)
@@ -170,7 +170,7 @@ const promptStopMs = 1_000
  * @param createdAtMs When the task was created, or now for a task about to be created.
  */
 export function startsAtMs(
-  view: View,
+  view: StoreView,
   predecessors: readonly Task[],
   startAfterMs: number | undefined,
   createdAtMs: number,
@@ -184,7 +184,7 @@ export function startsAtMs(
 }
 
 /** The leader time at which a wait for this task's end, begun at `sinceMs`, times out. -Infinity if there is nothing to wait for. */
-export function stoppedByMs(view: View, task: Task, sinceMs: number): number {
+export function stoppedByMs(view: StoreView, task: Task, sinceMs: number): number {
   // An unplaced predecessor is about to be shut down and will never run.
   if (isOver(task) || nodeIsGone(view, task) || task.node === undefined) return Number.NEGATIVE_INFINITY
   const template = view.spec(task.service, task.specVersion)?.task

@@ -8,10 +8,10 @@ import { isProven } from '../../model/tasks/rollout.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import { portWaitOf } from '../../protocol/store/resources/service/port-wait.js'
 import { type PendingSwitch, pendingSwitches } from '../../protocol/store/resources/service/served-addresses.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import type { PlanStep } from './plan.js'
 
-export function* planRouteSwitches(view: View): Generator<PlanStep, void> {
+export function* planRouteSwitches(view: StoreView): Generator<PlanStep, void> {
   for (const { id } of [...view.services()].filter(({ served }) => served?.waiting !== undefined)) {
     const service = view.service(id)
     if (service === undefined || !isReadyToServe(view, service)) continue
@@ -23,7 +23,7 @@ export function* planRouteSwitches(view: View): Generator<PlanStep, void> {
 }
 
 /** True if the successor must pass its monitor period before it gets the address. */
-function needsProof(view: View, service: Service, { address, owner }: PendingSwitch): boolean {
+function needsProof(view: StoreView, service: Service, { address, owner }: PendingSwitch): boolean {
   // The owner cannot take back an address that it no longer declares.
   if (service.served?.waiting?.some((each) => each.address === address && each.from === address)) return true
   // Only a release waits for a split path. Any other caller expects the path to have moved once the tasks are ready.
@@ -34,7 +34,7 @@ function needsProof(view: View, service: Service, { address, owner }: PendingSwi
 }
 
 /** A healthy task accepts connections, and no task of an earlier version, which does not know the route, gets requests. */
-function isReadyToServe(view: View, service: Service): boolean {
+function isReadyToServe(view: StoreView, service: Service): boolean {
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined || portWaitOf(view, service) !== undefined || openCanaryOf(service) !== undefined) return false
   if (service.autoscaled?.replicas === 0) return isProven(service)

@@ -7,7 +7,7 @@ import type { Shortage } from '../../model/tasks/shortage.js'
 import { isTerminal, type Task } from '../../model/tasks/task.js'
 import { claimsOfTask } from '../../model/traffic/port.js'
 import type { Op } from '../../protocol/store/command.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { volumeOwnersFor } from '../../scheduler/index.js'
 import { isMeantToRun } from './task-predicates.js'
 
@@ -23,7 +23,7 @@ export interface ShortagePlan {
 }
 
 /** @param hasNoNode True if the scheduler has tried the pending task in vain. A new leader has not tried any yet. */
-export function planShortages(view: View, nowMs: number, hasNoNode: (task: Task) => boolean): ShortagePlan {
+export function planShortages(view: StoreView, nowMs: number, hasNoNode: (task: Task) => boolean): ShortagePlan {
   const ops: Op[] = []
   let isOpen = false
   for (const service of levelOf(view.cluster) < 5 ? [] : view.services()) {
@@ -46,14 +46,14 @@ export function planShortages(view: View, nowMs: number, hasNoNode: (task: Task)
 }
 
 /** Evaluates by the task that has waited longest, which the scheduler tries first. */
-function isTried(view: View, service: string, hasNoNode: (task: Task) => boolean): boolean {
+function isTried(view: StoreView, service: string, hasNoNode: (task: Task) => boolean): boolean {
   const { pending, pendingCount } = view.taskCounts(service)
   const [slot = 0] = pending.unordered
   return pendingCount < slotsReadMax || [...view.tasksOfSlot(service, slot)].some(hasNoNode)
 }
 
 /** The pending tasks that a new node could take. `sample` is the one of the newest version. */
-function waitingOf(view: View, { id, specVersion, spec }: Service, nowMs: number) {
+function waitingOf(view: StoreView, { id, specVersion, spec }: Service, nowMs: number) {
   const waiting: { count: number; sample?: Task; hasYoung: boolean } = { count: 0, hasYoung: false }
   if (view.spec(id, specVersion)?.mode.isGlobal || spec.placement?.with?.length) return waiting
   const { pendingCount, pending } = view.taskCounts(id)

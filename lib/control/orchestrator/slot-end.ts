@@ -1,7 +1,7 @@
 /** Explains why a slot gets no more tasks, for `converge`, `service ps` and `task why`. Pure. */
 
 import type { Task } from '../../model/tasks/task.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { runVersionOf } from './jobs/run.js'
 import { occupancyOf } from './slots.js'
 
@@ -15,7 +15,7 @@ export interface SlotEnd {
 }
 
 /** How a slot ended, or undefined if it has or will get a live task. @param service Service id. */
-export function slotEnd(view: View, service: string, slot: number): SlotEnd | undefined {
+export function slotEnd(view: StoreView, service: string, slot: number): SlotEnd | undefined {
   const record = view.service(service)
   const version = record && runVersionOf(view, record)
   if (version === undefined) return undefined
@@ -27,7 +27,7 @@ export function slotEnd(view: View, service: string, slot: number): SlotEnd | un
 }
 
 /** The failing task of a slot whose restarts are used up, for ERR_SKEIN_TASKS_EXHAUSTED. @param service Service id. */
-export function exhaustedTask(view: View, service: string, slot: number): Task | undefined {
+export function exhaustedTask(view: StoreView, service: string, slot: number): Task | undefined {
   const end = slotEnd(view, service, slot)
   return end?.kind === 'exhausted' ? end.task : undefined
 }

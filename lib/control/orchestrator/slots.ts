@@ -1,7 +1,7 @@
 /** Groups a service's tasks by slot and determines what each slot needs. Source: Swarm's slots. */
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
-import { isTerminal, rank, type Task } from '../../model/tasks/task.js'
-import type { View } from '../../protocol/store/view.js'
+import { isTerminal, type Task, taskStateRank } from '../../model/tasks/task.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { nodeIsLost } from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'
 import { type RestartDecision, restartDecisionAfter } from './restart.js'
@@ -34,7 +34,7 @@ export type SlotOccupancy =
 /**
  * Yields non-empty slots by number. The caller may pause between slots, because only one planner at a time adds or deletes tasks.
  */
-export function* slotsOf(view: View, service: string): Generator<Slot, void> {
+export function* slotsOf(view: StoreView, service: string): Generator<Slot, void> {
   let tasks: Task[] = []
   for (const task of view.tasksOfService(service)) {
     const [first] = tasks
@@ -54,15 +54,15 @@ export function* slotsOf(view: View, service: string): Generator<Slot, void> {
  * marked ready.
  */
 function furthest(a: Task, b: Task): Task {
-  return rank(b.observed) >= rank(a.observed) ? b : a
+  return taskStateRank(b.observed) >= taskStateRank(a.observed) ? b : a
 }
 
-export function slotAt(view: View, service: string, number: number): Slot {
+export function slotAt(view: StoreView, service: string, number: number): Slot {
   return { number, tasks: [...view.tasksOfSlot(service, number)] }
 }
 
 /** The tasks that should run and still can. */
-export function ableTasks(view: View, tasks: readonly Task[]): readonly Task[] {
+export function ableTasks(view: StoreView, tasks: readonly Task[]): readonly Task[] {
   return tasks.filter((task) => {
     if (!isMeantToRun(task) || isTerminal(task.observed)) return false
     if (nodeIsLost(view, task)) return isLingering(view, task)
@@ -70,7 +70,13 @@ export function ableTasks(view: View, tasks: readonly Task[]): readonly Task[] {
   })
 }
 
-export function occupancyOf(view: View, slot: Slot, service: Service, spec: ResolvedServiceSpec, nowMs: number): SlotOccupancy {
+export function occupancyOf(
+  view: StoreView,
+  slot: Slot,
+  service: Service,
+  spec: ResolvedServiceSpec,
+  nowMs: number,
+): SlotOccupancy {
   const finished = finishedBeforeRollback(view, service, slot.tasks)
   if (finished !== undefined)
     return {
@@ -84,7 +90,7 @@ export function occupancyOf(view: View, slot: Slot, service: Service, spec: Reso
   const filled = able.length > 0 ? ({ state: 'filled', task: able.reduce(furthest) } as const) : undefined
   const last = remaining.findLast((task) => !able.includes(task))
   if (last === undefined) return filled ?? { state: 'vacant' }
-  const hasBegun = filled !== undefined && rank(filled.task.observed) >= rank('starting')
+  const hasBegun = filled !== undefined && taskStateRank(filled.task.observed) >= taskStateRank('starting')
   if (filled !== undefined && (hasBegun || last.observed !== 'complete')) return filled
   const decision = restartDecisionAfter(view, tasks, last, service, spec, nowMs)
   if (decision.again)
@@ -97,7 +103,7 @@ export function occupancyOf(view: View, slot: Slot, service: Service, spec: Reso
  * The task that holds the slot, or that held it last. It is not the newest if that was a successor which never took over.
  * @param tasks The tasks of one slot, oldest first.
  */
-export function holderOf(view: View, tasks: readonly Task[]): Task | undefined {
+export function holderOf(view: StoreView, tasks: readonly Task[]): Task | undefined {
   const leftAtMs = (task: Task): number =>
     task.stopAtMs ?? (isOver(task) || nodeIsGone(view, task) ? task.observedAtMs : Number.MAX_SAFE_INTEGER)
   const remaining = tasks.filter(({ desired }) => desired !== 'remove')
@@ -105,7 +111,7 @@ export function holderOf(view: View, tasks: readonly Task[]): Task | undefined {
 }
 
 /** If a task has outlived the successors of an abandoned version, its own end decides what follows, and not theirs. */
-function withoutAbandoned(view: View, tasks: readonly Task[], service: Service, spec: ResolvedServiceSpec): readonly Task[] {
+function withoutAbandoned(view: StoreView, tasks: readonly Task[], service: Service, spec: ResolvedServiceSpec): readonly Task[] {
   const last = tasks.at(-1)
   if (service.rollout === undefined || last === undefined || isMeantToRun(last)) return tasks
   const holder = holderOf(view, tasks)

@@ -1,14 +1,14 @@
 /** Takes unstarted tasks off a node whose disk is stalled. Its running tasks stay, because they may not need that disk. Pure. */
 
 import type { Node } from '../../model/nodes/node.js'
-import { rank, type Task } from '../../model/tasks/task.js'
+import { type Task, taskStateRank } from '../../model/tasks/task.js'
 import { volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { hasCapacityFor, isDrawnToNode } from '../../scheduler/index.js'
 import { isMeantToRun } from './task-predicates.js'
 
 /** The tasks that have not started on the stalled node, and that another node can take. */
-export function movableFromStalled(view: View, node: Node): readonly Task[] {
+export function movableFromStalled(view: StoreView, node: Node): readonly Task[] {
   if (!node.isStalled) return []
   const hasCapacityByVersion = new Map<string, boolean>()
   const canMove = (task: Task): boolean => {
@@ -25,6 +25,6 @@ export function movableFromStalled(view: View, node: Node): readonly Task[] {
 }
 
 /** True if the task cannot start, because its node must store the state `starting` first. */
-export function waitsForDisk(view: View, task: Task): boolean {
-  return rank(task.observed) < rank('starting') && view.node(task.node ?? '')?.isStalled === true
+export function waitsForDisk(view: StoreView, task: Task): boolean {
+  return taskStateRank(task.observed) < taskStateRank('starting') && view.node(task.node ?? '')?.isStalled === true
 }

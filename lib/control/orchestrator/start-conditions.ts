@@ -15,7 +15,7 @@ import { hasEnded, isProven, isReverted, isUnderWay } from '../../model/tasks/ro
 import type { Task } from '../../model/tasks/task.js'
 import { taskText } from '../../model/tasks/task-status.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { desiredOf, isIdle } from './global.js'
 import { runningMigrationOf } from './jobs/migration.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
@@ -34,7 +34,7 @@ const goals = { service_started: 'start', service_healthy: 'be healthy', service
 /** Bounds the recursion. A failure further up a chain is not passed on, so the service keeps waiting. */
 const servicesAheadMax = 64
 
-export function startGateOf(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen = new Map()): StartGate {
+export function startGateOf(view: StoreView, service: Service, spec: ResolvedServiceSpec, seen: Seen = new Map()): StartGate {
   const cancelled = cancellationOf(service)
   if (cancelled !== undefined) return { state: 'failed', reason: cancelled.why ?? '' }
   const own = isSkipped(service) ? open : conditionsGate(view, service, spec, seen)
@@ -47,7 +47,7 @@ export function startGateOf(view: View, service: Service, spec: ResolvedServiceS
 }
 
 /** A service that is started waits for its servers again, and for a migration that is about to run. */
-export function resumeGate(view: View, service: Service, seen: Seen): StartGate {
+export function resumeGate(view: StoreView, service: Service, seen: Seen): StartGate {
   const gates = (service.spec.dependsOn ?? []).map(resolveDependency).map(({ service: name, condition, required }): StartGate => {
     const other = view.serviceByName(name, service.namespace)
     const isMigration = condition === 'service_completed_successfully'
@@ -62,19 +62,19 @@ export function resumeGate(view: View, service: Service, seen: Seen): StartGate 
 }
 
 /** The migration's release was cancelled or has failed. The earlier version has run beside it, and must not wait if it hangs. */
-function isAbandoned(view: View, { spec, namespace, restartedVersion, specVersion }: Service): boolean {
+function isAbandoned(view: StoreView, { spec, namespace, restartedVersion, specVersion }: Service): boolean {
   const stack = spec.labels?.[stackLabel]
   const run = stack === undefined ? undefined : view.releasesOf({ stack, ...inNamespace(namespace) }).at(-1)?.run
   return restartedVersion !== specVersion && (run?.isCancelled ?? run?.failure) !== undefined
 }
 
 /** True if the current task template no longer waits for a dependency. The leader then records that in `hasPassed`. */
-export function passesDependencies(view: View, service: Service, spec: ResolvedServiceSpec): boolean {
+export function passesDependencies(view: StoreView, service: Service, spec: ResolvedServiceSpec): boolean {
   if (desiredOf(view, spec) === 0) return false
   return hasStarted(view, service, spec) || dependenciesGate(view, service, spec, new Map()).state === 'open'
 }
 
-function conditionsGate(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen): StartGate {
+function conditionsGate(view: StoreView, service: Service, spec: ResolvedServiceSpec, seen: Seen): StartGate {
   const { dependsOn = [], preDeploy } = service.spec
   if (dependsOn.length === 0 && preDeploy === undefined) return open
   if (desiredOf(view, spec) === 0 || hasStarted(view, service, spec)) return open
@@ -82,7 +82,7 @@ function conditionsGate(view: View, service: Service, spec: ResolvedServiceSpec,
   return gate.state === 'open' ? preDeployGate(view, service) : gate
 }
 
-function dependenciesGate(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen): StartGate {
+function dependenciesGate(view: StoreView, service: Service, spec: ResolvedServiceSpec, seen: Seen): StartGate {
   const dependencies = service.spec.dependsOn?.map(resolveDependency) ?? []
   const gates = dependencies.map((dependency): StartGate => {
     if (service.hasPassed && isPassedForGood(view, service, dependency)) return open
@@ -110,7 +110,7 @@ function dependenciesGate(view: View, service: Service, spec: ResolvedServiceSpe
  * A template that has passed never waits for a migration again, and the restart of a running service waits for nothing. Each run
  * of a job, and a service that was down, still wait for the servers that they need.
  */
-function isPassedForGood(view: View, service: Service, { service: name, condition }: Required<Dependency>): boolean {
+function isPassedForGood(view: StoreView, service: Service, { service: name, condition }: Required<Dependency>): boolean {
   if (service.spec.mode?.job === undefined && view.runningOfService(service.id).size > 0) return true
   const other = view.serviceByName(name, service.namespace)
   return condition === 'service_completed_successfully' && (other === undefined || !isScheduled(other.spec))
@@ -122,11 +122,11 @@ export function startGateAt(gate: StartGate, nowMs: number): StartGate {
 }
 
 /** Whether a migration has succeeded, for a release that holds back the services which await it. */
-export function completionGate(view: View, migration: Service): StartGate {
+export function completionGate(view: StoreView, migration: Service): StartGate {
   return conditionGate(view, migration, 'service_completed_successfully', new Map())
 }
 
-function hasStarted(view: View, service: Service, spec: ResolvedServiceSpec): boolean {
+function hasStarted(view: StoreView, service: Service, spec: ResolvedServiceSpec): boolean {
   // A rollback restores a version that has passed the gate before.
   if (service.rollout?.rollback !== undefined) return true
   // A sleeping service has no task that would show it.
@@ -140,7 +140,12 @@ function hasStarted(view: View, service: Service, spec: ResolvedServiceSpec): bo
   return false
 }
 
-function dependencyGate(view: View, waiting: Service, { service: name, condition }: Required<Dependency>, seen: Seen): StartGate {
+function dependencyGate(
+  view: StoreView,
+  waiting: Service,
+  { service: name, condition }: Required<Dependency>,
+  seen: Seen,
+): StartGate {
   const other = view.serviceByName(name, waiting.namespace)
   if (other === undefined) return { state: 'wait', reason: `waits for ${name}, which does not exist`, isStuck: true }
   // A proven version has worked with the tasks that run, and does not need their update.
@@ -151,7 +156,7 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
   return isUndone ? { state: 'failed', reason: `its dependency ${name} was rolled back` } : gate
 }
 
-function conditionGate(view: View, other: Service, condition: Required<Dependency>['condition'], seen: Seen): StartGate {
+function conditionGate(view: StoreView, other: Service, condition: Required<Dependency>['condition'], seen: Seen): StartGate {
   const { name } = other.spec
   const run = runOf(view, other)
   if (other.stopped && !(run && condition === 'service_completed_successfully' && meets(view, run, condition)))
@@ -186,7 +191,7 @@ function conditionGate(view: View, other: Service, condition: Required<Dependenc
 }
 
 /** The service whose manual canary holds this dependency back: the dependency itself, or one that it waits for. */
-function canaryAhead(view: View, run: ServiceRun, seen: Seen): string | undefined {
+function canaryAhead(view: StoreView, run: ServiceRun, seen: Seen): string | undefined {
   const { service } = run
   const canary = openCanaryOf(service)
   if (canary?.stage === 'watching' && canary.promote === 'manual' && isUnderWay(service.rollout)) return service.spec.name
@@ -195,7 +200,7 @@ function canaryAhead(view: View, run: ServiceRun, seen: Seen): string | undefine
 }
 
 /** A condition must hold for every slot of the dependency's current version, as in Compose. */
-function meets(view: View, run: ServiceRun, condition: Required<Dependency>['condition']): boolean {
+function meets(view: StoreView, run: ServiceRun, condition: Required<Dependency>['condition']): boolean {
   if (condition === 'service_completed_successfully') return outcomeOf(run).state === 'succeeded'
   const isUp = (task: Task): boolean => {
     if (condition === 'service_healthy') return task.observed === 'running' && !isFailing(task)
@@ -213,7 +218,7 @@ function wasRolledBackDuring({ rollout }: Service, { rollout: waiting }: Service
 }
 
 /** Such a task has no deadline, so only an operator ends its wait. */
-function waitingForData(view: View, { id }: Service): Task | undefined {
+function waitingForData(view: StoreView, { id }: Service): Task | undefined {
   for (const slot of view.taskCounts(id).unsteady) {
     for (const task of view.tasksOfSlot(id, slot)) if (task.observed === 'preparing' && waitsForData(task)) return task
   }
@@ -221,14 +226,14 @@ function waitingForData(view: View, { id }: Service): Task | undefined {
 }
 
 /** True if the dependency is paused, lacks a node, or may keep failing without end. */
-function hasProblem(view: View, { service, spec }: ServiceRun): boolean {
+function hasProblem(view: StoreView, { service, spec }: ServiceRun): boolean {
   const { failures, pendingCount } = view.taskCounts(service.id)
   if (service.rollout?.phase === 'paused' || pendingCount > 0) return true
   return spec.restart.attemptsMax === 0 && [...failures].some(({ specVersion }) => specVersion === service.specVersion)
 }
 
 /** The dependency's own gate, so that a failure reaches all services that wait behind it. */
-function gateAhead(view: View, { service, spec }: ServiceRun, seen: Seen): StartGate {
+function gateAhead(view: StoreView, { service, spec }: ServiceRun, seen: Seen): StartGate {
   const known = seen.get(service.id)
   if (known !== undefined || seen.size >= servicesAheadMax) return known ?? open
   // Two concurrent writes can close a cycle that neither of them saw.

@@ -8,7 +8,7 @@ import { dependenciesOf } from '../../model/stacks/migration-order.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import type { Op } from '../../protocol/store/command.js'
 import { isMigration } from '../../protocol/store/resources/service/migrations.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { runningMigrationOf } from './jobs/migration.js'
 import { cancelledPreDeployOf } from './jobs/pre-deploy.js'
 import { newTry } from './new-try.js'
@@ -16,7 +16,7 @@ import { inSteps, type PlanStep, TaskChanges } from './plan.js'
 import { resumeGate, startGateOf } from './start-conditions.js'
 import { isMeantToRun } from './task-predicates.js'
 
-export function* planStopped(view: View, service: Service): Generator<PlanStep, void> {
+export function* planStopped(view: StoreView, service: Service): Generator<PlanStep, void> {
   const changes = new TaskChanges()
   yield* inSteps(view.tasksOfService(service.id), (task) => {
     if (isMeantToRun(task) && !isTerminal(task.observed)) changes.shutdown(task)
@@ -26,7 +26,7 @@ export function* planStopped(view: View, service: Service): Generator<PlanStep, 
 
 /** A cancelled migration gets no task. An earlier run that it was queued behind may still finish. */
 export function* planCancelled(
-  view: View,
+  view: StoreView,
   service: Service,
   spec: ResolvedServiceSpec,
   nowMs: number,
@@ -40,7 +40,7 @@ export function* planCancelled(
 }
 
 /** Ends the wait of a start. From then on the usual rules choose the version of each slot. */
-export function* planStarted(view: View, id: string): Generator<PlanStep, void> {
+export function* planStarted(view: StoreView, id: string): Generator<PlanStep, void> {
   const service = view.service(id)
   const spec = service?.starting && !service.stopped ? view.spec(id, service.specVersion) : undefined
   if (service === undefined || spec === undefined) return
@@ -49,7 +49,7 @@ export function* planStarted(view: View, id: string): Generator<PlanStep, void> 
 }
 
 /** Starts those that are stopped among the services and their dependencies, and retries their failed slots, except a migration's. */
-export function startOps(view: View, services: readonly Service[]): readonly Op[] {
+export function startOps(view: StoreView, services: readonly Service[]): readonly Op[] {
   const needed = new Set(services)
   for (const service of needed) for (const dependency of dependenciesIn(view, service)) needed.add(dependency)
   return [...needed].flatMap((service): readonly Op[] => {
@@ -60,6 +60,6 @@ export function startOps(view: View, services: readonly Service[]): readonly Op[
   })
 }
 
-export function dependenciesIn(view: View, { spec, namespace }: Service): readonly Service[] {
+export function dependenciesIn(view: StoreView, { spec, namespace }: Service): readonly Service[] {
   return dependenciesOf(spec).flatMap((name) => view.serviceByName(name, namespace) ?? [])
 }

@@ -2,10 +2,17 @@
 
 import type { Node } from '../../model/nodes/node.js'
 import { isUnready } from '../../model/spec/health.js'
-import { endedByNodeDeathOrStop, isMeantToRun, isTerminal, rank, type Task, wasDisplaced } from '../../model/tasks/task.js'
+import {
+  endedByNodeDeathOrStop,
+  isMeantToRun,
+  isTerminal,
+  type Task,
+  taskStateRank,
+  wasDisplaced,
+} from '../../model/tasks/task.js'
 import { hasReason } from '../../model/tasks/task-status.js'
 import { runsMigration } from '../../protocol/store/resources/service/migrations.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { maySuit } from '../../scheduler/index.js'
 
 export { isMeantToRun }
@@ -21,7 +28,7 @@ export function endedByItself(task: Task): boolean {
 }
 
 /** True if the task's node is down but may return. The task then continues, unless it has been replaced. */
-export function isAway(view: View, task: Task): boolean {
+export function isAway(view: StoreView, task: Task): boolean {
   if (task.node === undefined || isTerminal(task.observed)) return false
   return isNodeAway(view.node(task.node))
 }
@@ -32,14 +39,14 @@ export function isNodeAway(node: Node | undefined): boolean {
 }
 
 /** True if the task's node is down or removed, so no report of the task's end can be expected. */
-export function nodeIsGone(view: View, task: Task): boolean {
+export function nodeIsGone(view: StoreView, task: Task): boolean {
   if (task.node === undefined) return false
   const node = view.node(task.node)
   return node === undefined || node.state === 'down'
 }
 
 /** True if the task's node is gone, or if the task ended with its peer or engine. */
-export function lostItsNode(view: View, task: Task): boolean {
+export function lostItsNode(view: StoreView, task: Task): boolean {
   return isTerminal(task.observed) ? endedByNodeDeathOrStop(task) : nodeIsGone(view, task)
 }
 
@@ -56,7 +63,7 @@ export function isServing({ observed, desired }: Task): boolean {
  * over, and the task of a job until it ends. A migration has no such limit. The task of a global service outlasts all of them,
  * because it may serve them.
  */
-export function isLingering(view: View, task: Task): boolean {
+export function isLingering(view: StoreView, task: Task): boolean {
   const node = view.node(task.node ?? '')
   if (node?.drain === undefined || node.state === 'down') return false
   if (isMigrating(view, task)) return true
@@ -67,18 +74,19 @@ export function isLingering(view: View, task: Task): boolean {
 }
 
 /** True for a migration or a pre-deploy task that may have started. Stopping it could leave a schema half changed. */
-export function isMigrating(view: View, task: Task): boolean {
-  const hasStarted = task.desired === 'running' && rank(task.observed) >= rank('ready') && !isTerminal(task.observed)
+export function isMigrating(view: StoreView, task: Task): boolean {
+  const hasStarted =
+    task.desired === 'running' && taskStateRank(task.observed) >= taskStateRank('ready') && !isTerminal(task.observed)
   return hasStarted && runsMigration(view, task)
 }
 
-export function isOfGlobalService(view: View, { service, specVersion }: PlacedTask): boolean {
+export function isOfGlobalService(view: StoreView, { service, specVersion }: PlacedTask): boolean {
   const mode = view.spec(service, specVersion)?.mode
   return mode?.isGlobal === true && mode.job === undefined
 }
 
 /** True for a stateless replica whose host is shutting down. All other tasks run until their peer stops them. */
-export function leavesAtShutdown(view: View, task: PlacedTask): boolean {
+export function leavesAtShutdown(view: StoreView, task: PlacedTask): boolean {
   const node = view.node(task.node ?? '')
   if (node?.shutdownAtMs === undefined || node.state === 'down' || !isReplica(view, task)) return false
   if (task.specVersion <= (view.service(task.service)?.imageVolumesVersion ?? 0)) return false
@@ -87,7 +95,7 @@ export function leavesAtShutdown(view: View, task: PlacedTask): boolean {
 }
 
 /** True if a running task has to move by a replacement: its node is drained, shuts down, or no longer suits a service with a budget. */
-export function mustLeave(view: View, task: PlacedTask): boolean {
+export function mustLeave(view: StoreView, task: PlacedTask): boolean {
   if (leavesAtShutdown(view, task)) return true
   const node = view.node(task.node ?? '')
   if (node?.availability !== 'active') return node?.drain !== undefined && !runsMigration(view, task)
@@ -96,28 +104,28 @@ export function mustLeave(view: View, task: PlacedTask): boolean {
   )
 }
 
-export function movesWithinBudget(view: View, task: PlacedTask): boolean {
+export function movesWithinBudget(view: StoreView, task: PlacedTask): boolean {
   return view.service(task.service)?.spec.availability !== undefined && isReplica(view, task)
 }
 
 /** Global tasks never move, and the task of a job or a migration must not run twice. */
-function isReplica(view: View, { service, specVersion }: PlacedTask): boolean {
+function isReplica(view: StoreView, { service, specVersion }: PlacedTask): boolean {
   const mode = view.spec(service, specVersion)?.mode
   return mode !== undefined && !mode.isGlobal && mode.job === undefined && !runsMigration(view, { service })
 }
 
 /** True if the task is not healthy, and its node will not end it for that. */
-export function isLeftUnhealthy(view: View, task: Task): boolean {
+export function isLeftUnhealthy(view: StoreView, task: Task): boolean {
   return hasReason(task, 'health-check-failing') && view.spec(task.service, task.specVersion)?.task.health?.reportOnly === true
 }
 
 /** True if the task fails a check that never ends it, so that whoever waits for it needs a deadline. */
-export function mayFailForever(view: View, task: Task): boolean {
+export function mayFailForever(view: StoreView, task: Task): boolean {
   return isUnready(task) || isLeftUnhealthy(view, task)
 }
 
 /** The tasks of a service that should run, and whose nodes report that they fail their ready check. */
-export function unreadyTasksOf(view: View, service: string): readonly Task[] {
+export function unreadyTasksOf(view: StoreView, service: string): readonly Task[] {
   const tasks = [...view.taskCounts(service).unsteady].flatMap((slot) => [...view.tasksOfSlot(service, slot)])
   return tasks.filter((task) => isUnready(task) && isMeantToRun(task) && !isOver(task) && !nodeIsGone(view, task))
 }

@@ -10,14 +10,14 @@ import type { Node } from '../../model/nodes/node.js'
 import { meetsConstraints } from '../../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { isTerminal, type Task } from '../../model/tasks/task.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import {
-  breaks,
+  breaksAffinity,
   hasCapacityFor,
   hasCapacityToReplace,
   isInService,
   lacksNode,
-  type Rule,
+  type ResolvedAffinityRule,
   rulesForStaying,
 } from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'
@@ -46,19 +46,19 @@ export interface SlotState {
 
 /** Decides which tasks are outdated. Caches its comparisons, so an instance is valid for one plan. */
 export class TaskFreshness {
-  readonly #view: View
+  readonly #view: StoreView
   readonly #service: Service
   readonly #spec: ResolvedServiceSpec
   readonly #sameTemplate = new Map<number, boolean>()
   readonly #replaceable = new Map<string, boolean>()
-  readonly #rules: readonly Rule[]
+  readonly #rules: readonly ResolvedAffinityRule[]
   #hasCapacity: boolean | undefined
   #full: boolean | undefined
 
   readonly #remaining: ReadonlySet<Task> | undefined
 
   /** @param remaining The tasks that remain after this plan. Default: all tasks. */
-  constructor(view: View, service: Service, spec: ResolvedServiceSpec, remaining?: ReadonlySet<Task>) {
+  constructor(view: StoreView, service: Service, spec: ResolvedServiceSpec, remaining?: ReadonlySet<Task>) {
     this.#remaining = remaining
     this.#view = view
     this.#service = service
@@ -68,11 +68,11 @@ export class TaskFreshness {
   }
 
   /** The rule of affinity for which a task has to move. A follower stays where it is while the other service runs nowhere. */
-  brokenRule({ node, specVersion, observed }: PlacedTask & Partial<Pick<Task, 'observed'>>): Rule | undefined {
+  brokenRule({ node, specVersion, observed }: PlacedTask & Partial<Pick<Task, 'observed'>>): ResolvedAffinityRule | undefined {
     if (node === undefined || (observed !== undefined && isTerminal(observed))) return undefined
-    const isLeftAlone = ({ service, nodes }: Rule): boolean =>
+    const isLeftAlone = ({ service, nodes }: ResolvedAffinityRule): boolean =>
       nodes.size === 0 && this.#view.spec(this.#service.id, specVersion)?.placement.with?.includes(service) === true
-    return this.#rules.find((rule) => breaks(rule, node) && !isLeftAlone(rule))
+    return this.#rules.find((rule) => breaksAffinity(rule, node) && !isLeftAlone(rule))
   }
 
   /**
@@ -152,14 +152,14 @@ export class TaskFreshness {
 }
 
 /** True if the task matches its service's current spec (see Freshness.isCurrent). False if the service is gone. */
-export function isCurrent(view: View, task: Task): boolean {
+export function isCurrent(view: StoreView, task: Task): boolean {
   return freshnessOf(view, task.service)?.isCurrent(task) ?? false
 }
 
 const cache = new ViewCache<TaskFreshness | undefined>()
 
 /** Takes a service id. Returns undefined if the service is gone. */
-export function freshnessOf(view: View, id: string): TaskFreshness | undefined {
+export function freshnessOf(view: StoreView, id: string): TaskFreshness | undefined {
   return cache.get(view, id, () => {
     const service = view.service(id)
     const spec = service && view.spec(id, service.specVersion)

@@ -1,10 +1,10 @@
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 /** Keeps the last result until the tables change. It serves values that are needed for each task of a service in turn. */
 export class ViewCache<Value> {
-  readonly #latest = new WeakMap<View, { readonly version: number; readonly key: string; readonly value: Value }>()
+  readonly #latest = new WeakMap<StoreView, { readonly version: number; readonly key: string; readonly value: Value }>()
 
-  get(view: View, key: string, compute: () => Value): Value {
+  get(view: StoreView, key: string, compute: () => Value): Value {
     const known = this.#latest.get(view)
     if (known?.version === view.version && known.key === key) return known.value
     const value = compute()

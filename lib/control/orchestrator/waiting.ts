@@ -6,7 +6,7 @@ import { isTerminal, type Task, taskId } from '../../model/tasks/task.js'
 import { placementHold } from '../../protocol/store/resources/stack/queries.js'
 import { transferHolding } from '../../protocol/store/resources/transfer/queries.js'
 import { volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { awaitsBoot, awaitsNode, isUnresponsive, volumeGiverOf } from '../../scheduler/index.js'
 import { fencedInMs, type NodeSilence } from './fencing.js'
 import { deathsText, isQuarantined } from './node-death.js'
@@ -17,7 +17,7 @@ import { TaskRanking } from './stops/task-ranking.js'
 import { isServing, nodeIsGone } from './task-predicates.js'
 
 /** Returns a human-readable reason, or undefined if nothing delays the task. */
-export function waitsFor(view: View, task: Task, silence: NodeSilence, nowMs: number): string | undefined {
+export function waitsFor(view: StoreView, task: Task, silence: NodeSilence, nowMs: number): string | undefined {
   const hold = task.observed === 'pending' ? placementHold(view, task) : undefined
   if (hold !== undefined) return hold
   const transfer = task.observed === 'pending' ? transferHolding(view, task) : undefined
@@ -57,12 +57,17 @@ export function waitsFor(view: View, task: Task, silence: NodeSilence, nowMs: nu
     : `waits for the one before it to stop, ${inTime} at most`
 }
 
-function rankingOf(view: View, task: Task, { reports = instantReports }: NodeSilence, nowMs: number): TaskRanking | undefined {
+function rankingOf(
+  view: StoreView,
+  task: Task,
+  { reports = instantReports }: NodeSilence,
+  nowMs: number,
+): TaskRanking | undefined {
   const service = view.service(task.service)
   return service && new TaskRanking(view, service, nowMs, reports)
 }
 
-function scaleDownText(view: View, task: Task, silence: NodeSilence, nowMs: number): string | undefined {
+function scaleDownText(view: StoreView, task: Task, silence: NodeSilence, nowMs: number): string | undefined {
   const ranking = rankingOf(view, task, silence, nowMs)
   if (ranking === undefined || ranking.spec.mode.isGlobal || ranking.spec.mode.job !== undefined) return undefined
   const slots = new Set([...view.tasksOfService(task.service)].filter(isServing).map(({ slot }) => slot))
@@ -71,7 +76,7 @@ function scaleDownText(view: View, task: Task, silence: NodeSilence, nowMs: numb
 }
 
 /** Why a pending task that waits for its unbound data gets no node. The scheduler has no report on it. */
-export function parkedText(view: View, task: Task): string | undefined {
+export function parkedText(view: StoreView, task: Task): string | undefined {
   const giver = volumeGiverOf(view, task)
   const last = giver?.node ?? ''
   const hasImageData = view.service(task.service)?.imageVolumesVersion !== undefined
@@ -89,7 +94,7 @@ export function parkedText(view: View, task: Task): string | undefined {
 }
 
 /** The reason that lists show for a prepared task in its restart delay. It has no countdown, so it changes only with the task. */
-export function delayText(view: View, task: Task): string | undefined {
+export function delayText(view: StoreView, task: Task): string | undefined {
   const { desired, observed, startAfterMs = 0, createdAtMs } = task
   if (desired !== 'ready' || observed !== 'ready' || startAfterMs <= createdAtMs) return undefined
   const delay = `delayed by ${Math.max(1, Math.round((startAfterMs - createdAtMs) / 1000))} s`

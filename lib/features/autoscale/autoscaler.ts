@@ -12,7 +12,7 @@ import type { NodeProxies } from '../../control/manager/proxies.js'
 import { countOp, decideCount, type ScalingHistory, scalableOf, wakeBlockerOf } from '../../control/orchestrator/index.js'
 import { autoscaleDefaults, hasOnlyJobs } from '../../model/spec/autoscale.js'
 import type { Service } from '../../model/spec/service.js'
-import type { Reports } from '../../model/tasks/reports.js'
+import type { NodeReports } from '../../model/tasks/reports.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { Store } from '../../protocol/store/store.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
@@ -21,7 +21,7 @@ interface AutoscalerDeps extends ControllerDeps {
   readonly store: ControllerDeps['store'] & Pick<Store, 'time'>
   readonly proxies: Pick<NodeProxies, 'callAll'>
   readonly usage: Pick<UsageWatch, 'of' | 'unreported'>
-  reports(): Reports | undefined
+  reports(): NodeReports | undefined
 }
 
 interface Followed {

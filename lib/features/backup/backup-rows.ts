@@ -1,17 +1,17 @@
 /** Selects the rows and fields that go into a backup, by the rule that each kind of row declares. Pure. */
 
-import type { Saving } from '../../protocol/store/backup-rule.js'
-import { kinds, type Row } from '../../protocol/store/rows.js'
+import type { BackupRuleContext } from '../../protocol/store/backup-rule.js'
+import { rowKinds, type StoreRow } from '../../protocol/store/rows.js'
 
 /**
  * @param rows In snapshot order: a service comes before its dependent rows.
  * @param unseal Returns a secret's plaintext. The backup is sealed with its own key.
  */
-export function* rowsToBackUp(rows: Iterable<Row>, unseal: Saving['unseal']): Generator<Row> {
+export function* rowsToBackUp(rows: Iterable<StoreRow>, unseal: BackupRuleContext['unseal']): Generator<StoreRow> {
   const saving = { unseal, needed: new Set<string>() }
   for (const row of rows) {
-    const { backup } = kinds[row.kind]
+    const { backup } = rowKinds[row.kind]
     const record = backup === 'dropped' || row.record === undefined ? undefined : backup.save(row.record, saving, row.key)
-    if (record !== undefined) yield { ...row, record } as Row
+    if (record !== undefined) yield { ...row, record } as StoreRow
   }
 }

@@ -2,7 +2,7 @@
 import { posix } from 'node:path'
 import { natural, object, string } from '../../base/wire/decode.js'
 import { databaseMarkers } from '../../model/data/database-markers.js'
-import { type Change, type Entry, PermanentMirrorError, type Top } from '../../runtime/files/mirror/changes.js'
+import { type Entry, type MirrorChange, PermanentMirrorError, type Top } from '../../runtime/files/mirror/changes.js'
 import { tarOf } from '../../runtime/files/mirror-to-tar.js'
 import { archiveEnd, headerOf, paddingOf } from '../../runtime/files/tar.js'
 import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
@@ -51,7 +51,7 @@ export async function* storedArchive(
   const common = { type: 'directory', modifiedUs: Math.floor(wallMs) * 1000, sizeBytes: 0, link: '', isSparse: false } as const
   let namesBytes = 0
   let markerDepth = Number.POSITIVE_INFINITY
-  const enter = (entry: Entry): readonly Change[] => {
+  const enter = (entry: Entry): readonly MirrorChange[] => {
     const { type, path, link } = entry
     if (type === 'directory' || type === 'link') namesBytes += bytesPerName + path.length + link.length
     if (namesBytes > namesBytesMax) throw new PermanentMirrorError('the archive has too many directories and links')
@@ -63,7 +63,7 @@ export async function* storedArchive(
     }
     return [{ type: 'entry', entry: { ...entry, path: moved(path), link: type === 'hard-link' ? moved(link) : link } }]
   }
-  async function* changes(): AsyncGenerator<Change> {
+  async function* changes(): AsyncGenerator<MirrorChange> {
     for (const { path, mode, uid, gid } of directories)
       yield { type: 'entry', entry: { ...common, path: posix.join('0', path), mode, uid, gid } }
     yield* changesOfTar(

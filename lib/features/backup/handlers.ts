@@ -6,17 +6,17 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { parkedForBackup } from '../../control/orchestrator/autoscale/parking.js'
 import type { StoredBlob } from '../../model/data/blob.js'
 import type { Service } from '../../model/spec/service.js'
-import type { Bulk } from '../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../protocol/contract/peers/bulk.js'
 import type { PassphraseKey } from '../../protocol/security/index.js'
 import { blobUses } from '../../protocol/store/resources/blob/queries.js'
-import type { Row } from '../../protocol/store/rows.js'
+import type { StoreRow } from '../../protocol/store/rows.js'
 import type { Store } from '../../protocol/store/store.js'
 import { fetchPieces } from '../blobs/index.js'
 import { blobLocationFor } from '../blobs/leader/deps.js'
 import { backupWithCopies, type CopyPart } from './index.js'
 
 export interface BackupDeps extends Pick<ControlDeps, 'clock' | 'leaderWaitMs' | 'linearizable' | 'node' | 'openSecret'> {
-  readonly bulk: Pick<Bulk, 'read'>
+  readonly bulk: Pick<BulkTransport, 'read'>
   readonly store: Pick<Store, 'view' | 'rows'>
 }
 
@@ -51,7 +51,7 @@ export async function* streamBackup(
   }
 }
 
-function* withServices(rows: Iterable<Row>, services: ReadonlyMap<string, Service>): Generator<Row> {
+function* withServices(rows: Iterable<StoreRow>, services: ReadonlyMap<string, Service>): Generator<StoreRow> {
   for (const row of rows) yield row.kind === 'service' ? { ...row, record: services.get(row.key) } : row
 }
 

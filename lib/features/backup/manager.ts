@@ -1,7 +1,7 @@
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
-import type { Bulk } from '../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../protocol/contract/peers/bulk.js'
 import { streamBackup } from './handlers.js'
 import { offSiteHandlers } from './leader/handlers.js'
 import { imagePathsController } from './leader/image-paths.js'
@@ -10,7 +10,7 @@ import { backupScheduleController } from './leader/schedule-controller.js'
 import { backupProblems } from './leader/status.js'
 
 /** Backups of the cluster's state, and runs that take the volumes off site too. */
-export function backupManager(deps: FeatureDeps & { readonly bulk: Bulk }) {
+export function backupManager(deps: FeatureDeps & { readonly bulk: BulkTransport }) {
   const data = new BackupRunData(deps)
   const ofFile: Handlers<'backup'> = { backup: (key, { signal }) => streamBackup(deps, key, signal) }
   return managerFeature({

@@ -4,7 +4,7 @@ import { isSkeinError } from '../../base/errors.js'
 import { decode } from '../../base/wire/codec.js'
 import { array, badMessage, bytes, object, string } from '../../base/wire/decode.js'
 import { unpackRow } from '../../protocol/store/row-codec.js'
-import type { Row } from '../../protocol/store/rows.js'
+import type { StoreRow } from '../../protocol/store/rows.js'
 import { changedAt } from './faults.js'
 import { headBytes } from './header.js'
 import { BackupPieceReader } from './pieces.js'
@@ -32,7 +32,7 @@ export class BackupReader {
    * Takes the bytes after the header, in chunks of any size.
    * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED (wrong passphrase)
    */
-  *push(chunk: Uint8Array): Generator<Row> {
+  *push(chunk: Uint8Array): Generator<StoreRow> {
     for (const piece of this.#pieces.push(chunk)) if (piece.length > 0) yield* this.#rowsIn(piece)
   }
 
@@ -42,7 +42,7 @@ export class BackupReader {
   }
 
   /** The piece is authenticated, so decoding fails only if a release changed the row format without raising the level. */
-  #rowsIn(piece: Uint8Array): readonly Row[] {
+  #rowsIn(piece: Uint8Array): readonly StoreRow[] {
     try {
       const value = decode(piece, piecesMaxBytes)
       if (!Array.isArray(value)) this.#onCopy?.(readCopy(value))

@@ -6,10 +6,10 @@ import { resolveDependency } from '../../model/spec/order.js'
 import type { Service } from '../../model/spec/service.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
 import { isRehearsal } from '../../protocol/store/resources/cluster/rebuild.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 /** The jobs whose current version has succeeded, and that would run again because a backup holds no tasks. */
-export function completedJobs(view: View): readonly Service[] {
+export function completedJobs(view: StoreView): readonly Service[] {
   return [...view.services()].filter(({ spec, specVersion, runs, reverted }) => {
     const last = runs?.at(-1)
     const isSkipped = reverted?.specVersion === specVersion && reverted.isSkipped
@@ -21,7 +21,7 @@ export function completedJobs(view: View): readonly Service[] {
 export const byRestore = 'restore'
 
 /** The services that are never restarted, and that nothing awaits, as Compose files write a seed. They may have completed. */
-export function looseOneShots(view: View): readonly Service[] {
+export function looseOneShots(view: StoreView): readonly Service[] {
   const awaited = awaitedServices(view)
   return [...view.services()].filter((service) => {
     const { spec, stopped } = service
@@ -30,7 +30,7 @@ export function looseOneShots(view: View): readonly Service[] {
 }
 
 /** @param created When the backup was made. */
-export function restoreWarnings(view: View, created: string, nowMs: number): readonly string[] {
+export function restoreWarnings(view: StoreView, created: string, nowMs: number): readonly string[] {
   const namesOf = (services: readonly Service[]) => services.map((each) => qualifiedName(each, each.spec.name))
   const jobs = namesOf(completedJobs(view))
   const oneShots = namesOf(awaitedServices(view))
@@ -55,7 +55,7 @@ export function restoreWarnings(view: View, created: string, nowMs: number): rea
 }
 
 /** The services that are meant to complete without being jobs, as Compose files write a seed. They have no record of their runs. */
-function awaitedServices(view: View): readonly Service[] {
+function awaitedServices(view: StoreView): readonly Service[] {
   const awaited = [...view.services()].flatMap(({ spec: { dependsOn = [] }, namespace }) =>
     dependsOn
       .map(resolveDependency)
@@ -68,7 +68,7 @@ function awaitedServices(view: View): readonly Service[] {
 }
 
 /** A rehearsal pauses services, but not the queues that they work on. */
-export function rehearsalWarning(view: View): string | undefined {
+export function rehearsalWarning(view: StoreView): string | undefined {
   if (!isRehearsal(view)) return undefined
   const queues = [...view.queues.all()].flatMap((queue) => {
     const index = view.queues.index(nameKey(queue))

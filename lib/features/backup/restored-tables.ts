@@ -4,7 +4,7 @@ import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import { releaseLevel } from '../../base/version.js'
-import { type Cluster, type ClusterSettings, defaultClusterSettings } from '../../model/cluster.js'
+import { type ClusterRecord, type ClusterSettings, defaultClusterSettings } from '../../model/cluster.js'
 import { lostBinding } from '../../model/data/rebuild.js'
 import { dataOf, isPath, marksLevel, type VolumeBinding } from '../../model/data/volume.js'
 import { unknownNode } from '../../model/legacy-text/markers.js'
@@ -13,13 +13,13 @@ import type { Access, NodeCertificate } from '../../model/nodes/access.js'
 import type { Node } from '../../model/nodes/node.js'
 import type { StackRef } from '../../model/stacks/stack-node.js'
 import { applyCommand } from '../../protocol/store/apply.js'
-import type { Restoring } from '../../protocol/store/backup-rule.js'
+import type { RestoreRuleContext } from '../../protocol/store/backup-rule.js'
 import type { Op } from '../../protocol/store/command.js'
 import { raisedFenceBase } from '../../protocol/store/fences.js'
 import { brokenInvariants } from '../../protocol/store/invariants.js'
 import { blobKey } from '../../protocol/store/resources/blob/rows.js'
 import { awaitRebuild } from '../../protocol/store/resources/stack/ops.js'
-import { kinds, type Row } from '../../protocol/store/rows.js'
+import { rowKinds, type StoreRow } from '../../protocol/store/rows.js'
 import { rejectionOf } from '../../protocol/store/store.js'
 import { Tables } from '../../protocol/store/tables.js'
 import type { BackupHeader } from './header.js'
@@ -31,7 +31,7 @@ export interface RestoringManager {
   readonly access: Access
   readonly node: { readonly id: string; readonly name: string; readonly raftId: number; readonly certificate: NodeCertificate }
   /** Seals a secret's value with the new cluster's data key. */
-  readonly sealSecret: Restoring['seal']
+  readonly sealSecret: RestoreRuleContext['seal']
   /** Milliseconds since 1970. */
   readonly nowMs: number
   /** Must not be guessable. */
@@ -80,7 +80,7 @@ export class RestoredTables {
   readonly #locatesPaths: boolean
   readonly #tables = new Tables()
   readonly #nodes: Node[] = []
-  #old: Cluster | undefined
+  #old: ClusterRecord | undefined
 
   constructor(head: Pick<BackupHeader, 'created' | 'index' | 'level'>, founder: RestoringManager) {
     this.#locatesPaths = head.level >= marksLevel
@@ -89,13 +89,13 @@ export class RestoredTables {
     this.#index = head.index + this.#jump + 1
   }
 
-  take(row: Row): void {
+  take(row: StoreRow): void {
     if (row.kind === 'cluster') this.#old = row.record
     else if (row.kind === 'node') this.#nodes.push(...(row.record === undefined ? [] : [row.record]))
-    const { backup } = kinds[row.kind]
+    const { backup } = rowKinds[row.kind]
     if (backup === 'dropped' || row.record === undefined) return
     const record = backup.restore(row.record, { seal: this.#founder.sealSecret, jump: this.#jump })
-    if (record !== undefined) this.#tables.write({ ...row, record } as Row)
+    if (record !== undefined) this.#tables.write({ ...row, record } as StoreRow)
   }
 
   /** Keeps the completed jobs from running again, as a stack rollback does, and stops likely seeds. Call after the last row. */
@@ -146,7 +146,7 @@ export class RestoredTables {
     tables.write({
       kind: 'cluster',
       key: '',
-      record: { ...(tables.cluster as Cluster), restoredFrom, ...(rebuild && { rebuild }), ...settings },
+      record: { ...(tables.cluster as ClusterRecord), restoredFrom, ...(rebuild && { rebuild }), ...settings },
     })
     const broken = brokenInvariants(tables)
     if (broken.length === 0) return tables

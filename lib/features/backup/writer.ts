@@ -2,12 +2,12 @@
 
 import { releaseVersion } from '../../base/version.js'
 import { encode } from '../../base/wire/codec.js'
-import type { Cluster } from '../../model/cluster.js'
+import type { ClusterRecord } from '../../model/cluster.js'
 import { levelOf } from '../../model/level.js'
 import type { PassphraseKey } from '../../protocol/security/index.js'
-import type { Saving } from '../../protocol/store/backup-rule.js'
+import type { BackupRuleContext } from '../../protocol/store/backup-rule.js'
 import { packRow } from '../../protocol/store/row-codec.js'
-import type { Row } from '../../protocol/store/rows.js'
+import type { StoreRow } from '../../protocol/store/rows.js'
 import { rowsToBackUp } from './backup-rows.js'
 import { writeHead } from './header.js'
 import { BackupPieceWriter } from './pieces.js'
@@ -19,14 +19,14 @@ import { BackupPieceWriter } from './pieces.js'
 const pieceBytes = 128 * 1024
 
 export interface BackupSource {
-  readonly cluster: Pick<Cluster, 'id' | 'level'>
+  readonly cluster: Pick<ClusterRecord, 'id' | 'level'>
   /** Raft index of the last entry that the rows hold. */
   readonly index: number
   /** In the order of a snapshot. */
-  readonly rows: Iterable<Row>
+  readonly rows: Iterable<StoreRow>
   /** Milliseconds since 1970. */
   readonly nowMs: number
-  readonly openSecret: Saving['unseal']
+  readonly openSecret: BackupRuleContext['unseal']
 }
 
 /** Lazily yields the file in pieces of about 128 KiB. A large row makes a larger piece. */

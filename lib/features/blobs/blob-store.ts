@@ -10,7 +10,7 @@ import { syncDirectory } from '../../base/storage/atomic-file.js'
 import { rename } from '../../base/storage/busy-files.js'
 import { formatMemory } from '../../base/text/size-text.js'
 import { type BlobStoreRequest, blobResponseSchema } from '../../protocol/contract/peers/blob-store.js'
-import type { Bulk } from '../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../protocol/contract/peers/bulk.js'
 import { sealedOffsetOf } from './pieces.js'
 
 type Request<Type> = Extract<BlobStoreRequest, { readonly type: Type }>
@@ -24,12 +24,12 @@ const headroomBytes = 256 * 1024 * 1024
 export class BlobStore {
   /** Undefined for a peer without a directory, which uses a temporary one. */
   readonly #configuredDir: string | undefined
-  readonly #bulk: Pick<Bulk, 'read'>
+  readonly #bulk: Pick<BulkTransport, 'read'>
   /** A copy for a former leader may still run. */
   readonly #copies = new Map<string, Promise<void>>()
   #made: Promise<string> | undefined
 
-  constructor(path: string | undefined, bulk: Pick<Bulk, 'read'>) {
+  constructor(path: string | undefined, bulk: Pick<BulkTransport, 'read'>) {
     this.#configuredDir = path
     this.#bulk = bulk
   }

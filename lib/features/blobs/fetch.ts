@@ -7,13 +7,13 @@ import { shortDigest } from '../../model/data/blob.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { BlobLocation } from '../../protocol/contract/data/blobs.js'
-import type { Bulk } from '../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../protocol/contract/peers/bulk.js'
 import type { TaskBlobs } from '../../runtime/drivers/task-blobs.js'
 import type { BlobStore } from './blob-store.js'
 import { openPieces, sealedOffsetOf } from './pieces.js'
 
 export interface FetchDeps {
-  readonly bulk: Pick<Bulk, 'read'>
+  readonly bulk: Pick<BulkTransport, 'read'>
   readonly clock: Clock
 }
 

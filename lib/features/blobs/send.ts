@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { notifyListener } from '../../base/user-code.js'
-import type { Params, Result } from '../../protocol/contract/control.js'
+import type { MethodParams, MethodResult } from '../../protocol/contract/control.js'
 import { type TransferOptions, writeBytesMax } from '../../protocol/contract/data/blobs.js'
 import { pieceBytes } from './pieces.js'
 
@@ -23,7 +23,7 @@ export type UploadSource = BlobSource | RemoteSource
 
 type UploadMethod = 'blobs.reserve' | 'blobs.write' | 'blobs.await'
 
-export type BlobCaller = <M extends UploadMethod>(method: M, params: Params<M>) => Promise<Result<M>>
+export type BlobCaller = <M extends UploadMethod>(method: M, params: MethodParams<M>) => Promise<MethodResult<M>>
 
 /** An upload is given up after this long without progress. A node that has died is found to be down well before. */
 const stalledMs = 60_000

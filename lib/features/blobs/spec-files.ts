@@ -8,7 +8,7 @@ import { copyNameOf, isDigest, isUnsent } from '../../model/data/files.js'
 import type { Mount } from '../../model/data/mount.js'
 import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
 import type { ServiceSpec, TaskTemplate } from '../../model/spec/service.js'
-import { invalid } from '../../model/validate.js'
+import { invalidSpecError } from '../../model/validate.js'
 import type { SendOptions } from '../../protocol/contract/services.js'
 import { ignoreFile } from '../../runtime/files/folder.js'
 import { blobsClient } from './client.js'
@@ -27,7 +27,7 @@ export async function readFilesOf(
     const upload = await readUpload(resolve(name), { name, use }, signal).catch((error: unknown) => {
       throw withHint(error, ignoreFileHint)
     })
-    if (upload === undefined) throw invalid(where, `${resolve(name)} does not exist on this machine`, name)
+    if (upload === undefined) throw invalidSpecError(where, `${resolve(name)} does not exist on this machine`, name)
     uploads.push(upload)
     return upload
   }
@@ -48,10 +48,15 @@ export async function readFilesOf(
 
 /** An absolute working directory inside the folder becomes a relative one. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function withCode({ workingDir: input, ...task }: TaskTemplate, path: string, upload: BlobUpload): TaskTemplate {
-  if (!upload.isDirectory) throw invalid('task.files', `${upload.folder.name} is a file; name the folder that holds it`, path)
+  if (!upload.isDirectory)
+    throw invalidSpecError('task.files', `${upload.folder.name} is a file; name the folder that holds it`, path)
   const workingDir = input !== undefined && isAbsolute(input) ? relative(path, input) : input
   if (workingDir?.split('/')[0] === '..')
-    throw invalid('task.workingDir', `${input} is outside ${upload.folder.name}, in which the task starts; leave it out`, input)
+    throw invalidSpecError(
+      'task.workingDir',
+      `${input} is outside ${upload.folder.name}, in which the task starts; leave it out`,
+      input,
+    )
   return { ...task, files: upload.digest, ...(workingDir && { workingDir }) }
 }
 

@@ -11,7 +11,7 @@ import type { ClientCalls } from '../../control/client/calls.js'
 import type { Call } from '../../protocol/contract/call.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { type Folder, type FolderOptions, folderInMemory, folderOnDisk } from '../../runtime/files/folder.js'
-import { changedMeanwhile, digestOf, pack } from '../../runtime/files/pack.js'
+import { changedMeanwhile, digestOf, packFolder } from '../../runtime/files/pack.js'
 import { blobsClient } from './client.js'
 
 export interface BlobUpload {
@@ -86,7 +86,7 @@ export async function sendUpload(
   const { signal, onProgress } = o
   const hash = createHash('sha256')
   async function* hashed(): AsyncGenerator<Uint8Array> {
-    for await (const chunk of pack(folder)) {
+    for await (const chunk of packFolder(folder)) {
       hash.update(chunk)
       yield chunk
     }

@@ -6,8 +6,8 @@ import {
   type CacheOp,
   type CacheResponse,
   type CacheResult,
+  type CacheWritePermit,
   isScan,
-  type Pass,
 } from '../../model/apps/cache.js'
 import { asBytes, asText } from '../../model/apps/queue.js'
 import type { CacheUsage } from '../../protocol/contract/apps/cache.js'
@@ -86,7 +86,7 @@ export class NamespaceCache {
     return text
   }
 
-  #usePass({ id, ageMsMax }: Pass, nowMs: number): boolean {
+  #usePass({ id, ageMsMax }: CacheWritePermit, nowMs: number): boolean {
     const issuedMs = this.#passes.get(id)
     this.#passes.delete(id)
     return issuedMs !== undefined && nowMs - issuedMs < Math.min(ageMsMax, passMs)

@@ -10,7 +10,7 @@ import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { rejectGenerator } from '../../base/user-code.js'
 import { runErrorCharsMax } from '../../model/apps/lease.js'
-import type { Grant, Turn } from '../../protocol/contract/apps/leases.js'
+import type { ClaimGrant, Turn } from '../../protocol/contract/apps/leases.js'
 import type { HolderDeps } from './deps.js'
 import { GracefulStop } from './graceful-stop.js'
 import { reportLateSuccess } from './late-success.js'
@@ -25,7 +25,7 @@ export interface SingletonOffer {
   readonly wanted: ClaimSpec
   readonly terms: LeaseTerms
   /** Uses one turn. The claim is released afterwards. */
-  hold(runner: DutyRunner, claim: OwnClaim, grant: Grant): Promise<void>
+  hold(runner: DutyRunner, claim: OwnClaim, grant: ClaimGrant): Promise<void>
 }
 
 /** `interrupted`: the work has returned, but may have seen its abort. */

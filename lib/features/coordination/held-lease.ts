@@ -8,14 +8,14 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
-import type { Grant } from '../../protocol/contract/apps/leases.js'
-import type { Params, Result, UnaryMethod } from '../../protocol/contract/control.js'
+import type { ClaimGrant } from '../../protocol/contract/apps/leases.js'
+import type { MethodParams, MethodResult, UnaryMethod } from '../../protocol/contract/control.js'
 import type { HolderDeps } from './deps.js'
 import { type LeaseRenewal, leaseLost } from './lease-renewal.js'
 import { callDeadlineMs } from './renewer.js'
 
 export interface ClaimListener {
-  granted(grant: Grant): void
+  granted(grant: ClaimGrant): void
   lost(reason: unknown): void
 }
 
@@ -112,7 +112,7 @@ export class HeldLease {
    * Repeats a write until it has a response.
    * @throws {SkeinError} a final rejection, or ERR_SKEIN_ABORTED if the lease ends
    */
-  call<M extends UnaryMethod>(method: M, params: Params<M>): Promise<Result<M>> {
+  call<M extends UnaryMethod>(method: M, params: MethodParams<M>): Promise<MethodResult<M>> {
     return this.#shared.others.pass(() => {
       this.#throwIfEnded(method)
       return this.#write(method, params)
@@ -123,7 +123,7 @@ export class HeldLease {
    * Like `call`, in a queue of its own, so that a burst of claims does not hold up releases.
    * @param beforeSending Called when the claim has waited for its turn. It throws to cancel the claim.
    */
-  requestClaim(claim: Params<'claims.ask'>, beforeSending: () => void): Promise<Result<'claims.ask'>> {
+  requestClaim(claim: MethodParams<'claims.ask'>, beforeSending: () => void): Promise<MethodResult<'claims.ask'>> {
     return this.#shared.claimRequests.pass(() => {
       this.#throwIfEnded('claims.ask')
       beforeSending()
@@ -135,7 +135,7 @@ export class HeldLease {
     if (this.signal.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${method}: the lease has ended`, { what: method })
   }
 
-  #write<M extends UnaryMethod>(method: M, params: Params<M>): Promise<Result<M>> {
+  #write<M extends UnaryMethod>(method: M, params: MethodParams<M>): Promise<MethodResult<M>> {
     const { caller, clock, random } = this.#deps
     const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
     const response = retry(
@@ -147,7 +147,7 @@ export class HeldLease {
         if (!this.isLive()) throw error
       },
     )
-    return abortable(response, this.signal, method) as Promise<Result<M>>
+    return abortable(response, this.signal, method) as Promise<MethodResult<M>>
   }
 
   /** Never rejects. If the cluster refuses, the whole lease is given up, because renewals would keep the claim for ever. */

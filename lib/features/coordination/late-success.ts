@@ -4,7 +4,7 @@ import { backoffMs } from '../../base/backoff.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
-import type { Params } from '../../protocol/contract/control.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 import type { HolderDeps } from './deps.js'
 
 const deadlineMs = 5_000
@@ -13,7 +13,7 @@ const deadlineMs = 5_000
 export async function reportLateSuccess<V extends 'runs.succeed' | 'queues.endLate'>(
   { caller, clock, random }: HolderDeps,
   method: V,
-  report: Params<V>,
+  report: MethodParams<V>,
   withdrawn: AbortSignal,
 ): Promise<void> {
   const head = { requestId: makeId(random), deadlineMs }

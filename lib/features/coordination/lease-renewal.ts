@@ -1,7 +1,7 @@
 /** What keeps one lease alive. It runs beside the app, or in the thread of a peer or client. */
 import { SkeinError } from '../../base/errors.js'
-import type { Grant } from '../../protocol/contract/apps/leases.js'
-import type { Params, Result, StreamMethod } from '../../protocol/contract/control.js'
+import type { ClaimGrant } from '../../protocol/contract/apps/leases.js'
+import type { MethodParams, MethodResult, StreamMethod } from '../../protocol/contract/control.js'
 
 export interface LeaseTerms {
   readonly ttlMs: number
@@ -22,7 +22,7 @@ export interface Renewal {
 }
 
 export interface LeaseRenewalListener {
-  granted(grant: Grant): void
+  granted(grant: ClaimGrant): void
   renewed?(renewal: Renewal): void
   /** Called before the leader is informed. */
   ended(reason: unknown): void
@@ -43,9 +43,9 @@ export interface LeaseRenewal {
    */
   follow<M extends StreamMethod>(
     method: M,
-    params: Params<M>,
+    params: MethodParams<M>,
     signal: AbortSignal,
-    take: (item: Result<M>) => void,
+    take: (item: MethodResult<M>) => void,
   ): Promise<void>
   /** Never rejects. Idempotent. */
   close(reason: unknown): Promise<void>

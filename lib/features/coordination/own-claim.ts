@@ -2,7 +2,7 @@
 
 import { deferred } from '../../base/async/deferred.js'
 import type { ClaimRequest } from '../../model/apps/lease.js'
-import type { Grant } from '../../protocol/contract/apps/leases.js'
+import type { ClaimGrant } from '../../protocol/contract/apps/leases.js'
 import type { ClaimListener, HeldLease } from './held-lease.js'
 
 export type ClaimSpec = Omit<ClaimRequest, 'ticket' | 'lease'>
@@ -21,7 +21,7 @@ export class OwnClaim implements ClaimListener {
   /** Created on first use, because locks never yield. */
   #yielding: AbortController | undefined
   #shouldYield = false
-  readonly #grant = deferred<Grant | undefined>()
+  readonly #grant = deferred<ClaimGrant | undefined>()
   #pending: Promise<'queued' | 'refused'> = Promise.resolve('refused')
   #released: Promise<void> | undefined
 
@@ -39,7 +39,7 @@ export class OwnClaim implements ClaimListener {
   }
 
   /** Resolves to undefined if the claim ends before it is granted. Check `signal` before using a grant. */
-  get grant(): Promise<Grant | undefined> {
+  get grant(): Promise<ClaimGrant | undefined> {
     return this.#grant.promise
   }
 
@@ -64,7 +64,7 @@ export class OwnClaim implements ClaimListener {
     }
   }
 
-  granted(grant: Grant): void {
+  granted(grant: ClaimGrant): void {
     this.#grant.resolve(grant)
     if (grant.shouldYield) this.yield()
     if (grant.isRequested !== true) return

@@ -7,7 +7,7 @@ import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
 import { markIgnorable } from '../../base/wire/known-fields.js'
 import { deathGraceMs } from '../../model/apps/lease.js'
-import type { ControlCaller, Result } from '../../protocol/contract/control.js'
+import type { ControlCaller, MethodResult } from '../../protocol/contract/control.js'
 import type { HolderDeps } from './deps.js'
 import { followStream } from './follow.js'
 import { type LeaseRenewal, type LeaseRenewalListener, type LeaseTerms, leaseLost, type Renewal } from './lease-renewal.js'
@@ -71,7 +71,12 @@ class Renewer implements LeaseRenewal {
   #cancelRenewals: (() => void) | undefined
   #closed: Promise<void> | undefined
 
-  constructor(deps: HolderDeps, { lease, ttlMs, ...response }: Result<'leases.open'>, sentMs: number, stopping: AbortSignal) {
+  constructor(
+    deps: HolderDeps,
+    { lease, ttlMs, ...response }: MethodResult<'leases.open'>,
+    sentMs: number,
+    stopping: AbortSignal,
+  ) {
     this.id = lease
     this.ttlMs = ttlMs
     this.#deps = deps
@@ -182,7 +187,7 @@ class Renewer implements LeaseRenewal {
     }
   }
 
-  #renewalOf({ wallMs, isKeyless, hasHandBack }: Omit<Result<'leases.renew'>, 'sent'>): Renewal {
+  #renewalOf({ wallMs, isKeyless, hasHandBack }: Omit<MethodResult<'leases.renew'>, 'sent'>): Renewal {
     return {
       untilMs: this.#renewedMs + trustedPart * this.ttlMs,
       wallOffsetMs: wallMs - this.#deps.clock.now(),

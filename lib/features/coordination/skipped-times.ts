@@ -1,6 +1,6 @@
 /** Logs and records the times of a schedule that pass without a run, during one turn of its holder. */
 import { nextCronMs } from '../../model/apps/cron.js'
-import { type Skip, skipReasons, type Timetable } from '../../model/apps/lease.js'
+import { type SkippedRange, skipReasons, type Timetable } from '../../model/apps/lease.js'
 import { latestTime } from './due-time.js'
 import type { DutyRunner } from './duty-runner.js'
 import type { OwnClaim } from './own-claim.js'
@@ -60,7 +60,7 @@ export class SkippedTimeTracker {
     ])
   }
 
-  async #report(limitMs: number, why: Skip['why']): Promise<void> {
+  async #report(limitMs: number, why: SkippedRange['why']): Promise<void> {
     const { expression, timezone } = this.#timetable
     const toMs = latestTime(this.#timetable, this.#settledMs, limitMs)
     // After the lease has ended, the next holder reports these times or starts one.

@@ -6,7 +6,7 @@ import { posix, resolve } from 'node:path'
 import { toBytes } from '../../base/bytes.js'
 import { messageOf } from '../../base/errors.js'
 import { readDockerfile } from '../../model/data/dockerfile.js'
-import { invalid } from '../../model/validate.js'
+import { invalidSpecError } from '../../model/validate.js'
 import { IgnoreRules } from '../../runtime/files/ignore-rules.js'
 import { withoutPeerFiles } from '../../runtime/files/peer-files.js'
 import { archiveEnd, headerOf, paddingOf } from '../../runtime/files/tar.js'
@@ -45,7 +45,7 @@ export async function openContext({
 }: ContextSource): Promise<BuildContext> {
   const tree = typeof context === 'string' ? await treeOnDisk(context) : treeInMemory(context)
   const text = dockerfileInline ?? (await tree.read(dockerfile))
-  if (text === undefined) throw invalid('build.dockerfile', `${tree.nameOf(dockerfile)} does not exist`, dockerfile)
+  if (text === undefined) throw invalidSpecError('build.dockerfile', `${tree.nameOf(dockerfile)} does not exist`, dockerfile)
   const ignored = (await tree.read(`${dockerfile}.dockerignore`)) ?? (await tree.read('.dockerignore'))
   const pieces = inPieces(archive(tree.entries(new IgnoreRules(ignored ?? '')), text))
   return { dockerfile: packedDockerfile, registries: readDockerfile(text, args).registries, pieces }
@@ -59,7 +59,7 @@ interface Tree {
 
 async function treeOnDisk(root: string): Promise<Tree> {
   const found = await stat(root).catch(() => undefined)
-  if (found?.isDirectory() !== true) throw invalid('build.context', `${root} is not a directory on this machine`, root)
+  if (found?.isDirectory() !== true) throw invalidSpecError('build.context', `${root} is not a directory on this machine`, root)
   const nameOf = (path: string): string => resolve(root, path)
   const real = await realpath(root)
   return { nameOf, read: (path) => readIfAny(nameOf(path)), entries: (rules) => entriesBelow(real, '', rules) }
@@ -68,10 +68,11 @@ async function treeOnDisk(root: string): Promise<Tree> {
 /** Files in memory have no modes. All are executable, as in a context that Docker packs on Windows, so that scripts can run. */
 function treeInMemory(input: Files): Tree {
   if (typeof input !== 'object' || input === null)
-    throw invalid('build.context', 'expected a directory, or files by their paths', undefined)
+    throw invalidSpecError('build.context', 'expected a directory, or files by their paths', undefined)
   const files = new Map(Object.entries(input).map(([path, data]) => [posix.normalize(path), Buffer.from(toBytes(data))]))
   const outside = [...files.keys()].find((path) => /^(?:\/|\.\.?(?:\/|$))|\/$|\0/.test(path))
-  if (outside !== undefined) throw invalid('build.context', `${outside} is not the path of a file inside the context`, outside)
+  if (outside !== undefined)
+    throw invalidSpecError('build.context', `${outside} is not the path of a file inside the context`, outside)
   const header = (path: string, type: 'file' | 'directory', sizeBytes: number): Buffer =>
     headerOf({ path: Buffer.from(path).toString('latin1'), type, mode: 0o755, sizeBytes, modifiedMs: 0 })
   return {
@@ -99,7 +100,7 @@ async function readIfAny(path: string): Promise<string | undefined> {
     return await readFile(path, 'utf8')
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw invalid('build', `${path} cannot be read: ${messageOf(error)}`, path)
+    throw invalidSpecError('build', `${path} cannot be read: ${messageOf(error)}`, path)
   }
 }
 
@@ -145,7 +146,7 @@ async function* contentOf(file: Buffer, sizeBytes: number): AsyncGenerator<Buffe
   const stream = createReadStream(file, { end: sizeBytes - 1 })
   yield* stream
   if (stream.bytesRead < sizeBytes)
-    throw invalid('build.context', `${String(file)} changed while it was read; build again`, String(file))
+    throw invalidSpecError('build.context', `${String(file)} changed while it was read; build again`, String(file))
   yield paddingOf(sizeBytes)
 }
 

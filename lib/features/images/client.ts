@@ -8,10 +8,10 @@ import { blobsLevel } from '../../model/data/blob.js'
 import { dockerHub } from '../../model/data/image.js'
 import type { SavedBuild } from '../../model/data/image-build.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
-import { invalid } from '../../model/validate.js'
+import { invalidSpecError } from '../../model/validate.js'
 import { rejectUnknownOptions, sharedOptions, signalOf, stepOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { Params } from '../../protocol/contract/control.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../../protocol/contract/data/images.js'
 import { passwordCharsMax } from '../../protocol/contract/data/images.js'
 import { stepMs as transferStepMs, uploadBlobs } from '../blobs/client.js'
@@ -35,7 +35,7 @@ export function imagesClient(calls: ClientCalls): Pick<Cluster, 'images' | 'regi
         const { registry = dockerHub, username, password } = spec
         // The schema accepts an empty password, and its error has another code.
         if (typeof password !== 'string' || password === '' || password.length > passwordCharsMax)
-          throw invalid('password', `expected a text of 1 to ${passwordCharsMax} characters`, undefined)
+          throw invalidSpecError('password', `expected a text of 1 to ${passwordCharsMax} characters`, undefined)
         const login = await call('registries.login', { registry, username, password }, o)
         if (login.unchecked !== undefined)
           passWarnings(o, 'image', { warning: `the password was not checked: ${login.unchecked}` })
@@ -88,7 +88,7 @@ async function buildImage(calls: ClientCalls, spec: BuildSpec, o: BuildOptions =
     {
       node: queried,
       registries,
-      settings: { ...settings, dockerfile } as Params<'builds.start'>['settings'],
+      settings: { ...settings, dockerfile } as MethodParams<'builds.start'>['settings'],
       ...(level >= blobsLevel && { store: true }),
     },
     step,
@@ -139,7 +139,7 @@ async function buildImage(calls: ClientCalls, spec: BuildSpec, o: BuildOptions =
 async function storeBuild(
   calls: ClientCalls,
   name: string,
-  build: Params<'builds.end'>,
+  build: MethodParams<'builds.end'>,
   saved: SavedBuild,
   o: BuildOptions,
 ): Promise<void> {

@@ -13,14 +13,14 @@ import { loginIdOf, loginScopeOf, parseImage, parseRegistry } from '../../model/
 import { nodeLevelOf } from '../../model/level.js'
 import type { Node } from '../../model/nodes/node.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
-import { rank, type Task } from '../../model/tasks/task.js'
+import { type Task, taskStateRank } from '../../model/tasks/task.js'
 import { taskStatus } from '../../model/tasks/task-status.js'
-import { inNamespace, sees, type Visibility } from '../../model/tenants/namespace.js'
+import { canSee, inNamespace, type Visibility } from '../../model/tenants/namespace.js'
 import { scopeOf } from '../../model/tenants/scope.js'
-import { invalid } from '../../model/validate.js'
+import { invalidSpecError } from '../../model/validate.js'
 import type { imageMethods } from '../../protocol/contract/data/images.js'
 import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { imageVolumeWarning } from '../volumes/transfers/foresee.js'
 import { checkLogin } from './check-login.js'
 import { expiryWarning } from './expiring-logins.js'
@@ -60,7 +60,7 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter
       const owner = scopedIn(store.view(), namespace)
       rejectClosedBuild(store.view(), namespace, settings)
       const { registry, namesRegistry, digest } = parseImage(settings.image, 'image')
-      if (digest !== undefined) throw invalid('image', 'a build cannot choose its digest; name a tag', settings.image)
+      if (digest !== undefined) throw invalidSpecError('image', 'a build cannot choose its digest; name a tag', settings.image)
       // `team/app` means Docker Hub, where a push needs a login.
       const push = namesRegistry || (settings.image.includes('/') && store.view().registry(registry, namespace) !== undefined)
       const logins = [...registries, ...(push ? [registry] : [])].flatMap((each) => {
@@ -118,18 +118,18 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter
     'registries.list': async (_params, context) => {
       const items = [...store.view().registries()]
         .map(({ id, username, updatedAtMs }) => ({ ...loginScopeOf({ id }), username, updatedAt: new Date(updatedAtMs) }))
-        .filter((login) => sees(context, login))
+        .filter((login) => canSee(context, login))
       return { items, version: store.view().version, stale: false }
     },
   }
 }
 
 /** The node's tasks with this image that have not started. A task that was `ready` prepares again after a restart of its peer. */
-function tasksAwaiting(view: View, node: string, image: string, namespace: string | undefined): readonly Task[] {
+function tasksAwaiting(view: StoreView, node: string, image: string, namespace: string | undefined): readonly Task[] {
   return [...view.tasksOfNode(node)].filter(
     (task) =>
       task.namespace === namespace &&
-      rank(task.observed) <= rank('ready') &&
+      taskStateRank(task.observed) <= taskStateRank('ready') &&
       view.spec(task.service, task.specVersion)?.task.image === image,
   )
 }

@@ -5,7 +5,7 @@ import { engineNameOf } from '../../model/data/stored-image.js'
 import { type Scoped, scopedImage } from '../../model/tenants/scope.js'
 import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
 import { releasedSpecs } from '../../protocol/store/resources/release/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import type { PinnedImageFields } from './choose-pin.js'
 
 /** The pause before a round, which gathers changes. It doubles up to `idleMs` while a node has images left that it cannot remove. */
@@ -15,7 +15,7 @@ const idleMs = 3_600_000
 const pruneWithinMs = 120_000
 
 /** The references and ids of the images of each service's present, previous and kept versions, and of the stacks' releases. Pure. */
-function neededImages(view: View): readonly string[] {
+function neededImages(view: StoreView): readonly string[] {
   const needed = new Set<string>()
   const keep = (owner: Scoped, spec: { readonly task: PinnedImageFields } | undefined): void => {
     const { image = '', localImage } = spec?.task ?? {}

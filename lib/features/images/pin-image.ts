@@ -12,9 +12,9 @@ import type { Node } from '../../model/nodes/node.js'
 import { ownImageViolation } from '../../model/spec/remote-needs.js'
 import type { Service, ServiceSpec } from '../../model/spec/service.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
-import { invalid } from '../../model/validate.js'
+import { invalidSpecError } from '../../model/validate.js'
 import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import type { RegistryAnswer } from '../../runtime/drivers/engine-store.js'
 import {
   choosePin,
@@ -65,7 +65,7 @@ export async function findImagePin(
   if (stored !== undefined && can.remote) {
     // A stranger's image of the same name on Docker Hub must not run in its place.
     const { path, why } = ownImageViolation(spec)
-    throw invalid(path, why, image)
+    throw invalidSpecError(path, why, image)
   }
   if (isPinned(spec.task)) return { spec }
   const endMs = clock.now() + deadlineMs * shareOfDeadline
@@ -154,7 +154,7 @@ async function lookUpImage(
 }
 
 /** Looks in the namespace's services, the latest first, and then in their earlier versions. The named service leads both parts. */
-function lastDeployed(view: View, image: string, name: string, namespace: string): DeployedDigest | undefined {
+function lastDeployed(view: StoreView, image: string, name: string, namespace: string): DeployedDigest | undefined {
   const services = [...view.servicesIn(namespace)].sort(
     (a, b) => Number(b.spec.name === name) - Number(a.spec.name === name) || b.updatedAtMs - a.updatedAtMs,
   )

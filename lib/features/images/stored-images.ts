@@ -8,12 +8,12 @@ import { imageConfigBytesMax, readImageConfig, rejectPlatform, tagName } from '.
 import type { Service } from '../../model/spec/service.js'
 import { inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { scopeOf } from '../../model/tenants/scope.js'
-import { invalid } from '../../model/validate.js'
+import { invalidSpecError } from '../../model/validate.js'
 import type { StoredImage, storedImageMethods } from '../../protocol/contract/data/stored-images.js'
 import { missingBlob } from '../../protocol/store/resources/blob/ops.js'
 import { withLayers } from '../../protocol/store/resources/blob/queries.js'
 import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { fetchBlob } from '../blobs/index.js'
 import { blobLocationFor } from '../blobs/leader/deps.js'
 import type { BlobHandlerDeps } from '../blobs/leader/handlers.js'
@@ -34,7 +34,7 @@ export function storedImageHandlers(
       const name = tagName(inputName)
       const config = store.view().blob(digest, namespace)
       if (config?.file === undefined) throw missingBlob(digest)
-      if (config.sizeBytes > imageConfigBytesMax) throw invalid('image', 'its configuration is too large', digest)
+      if (config.sizeBytes > imageConfigBytesMax) throw invalidSpecError('image', 'its configuration is too large', digest)
       const locateBlob = async () => blobLocationFor(store.view(), config, deps.node, deps.openSecret)
       const info = readImageConfig(await buffer(fetchBlob(deps, locateBlob, signal)))
       const isMoved = store.view().imageTag(name, namespace)?.digest !== digest
@@ -69,7 +69,7 @@ export function storedImageHandlers(
   }
 }
 
-function present(view: View, tag: ImageTag): StoredImage {
+function present(view: StoreView, tag: ImageTag): StoredImage {
   const { name, digest, namespace, updatedAtMs } = tag
   const blobs = [...new Set(withLayers(view, [digest], namespace))]
   return {
@@ -84,7 +84,7 @@ function present(view: View, tag: ImageTag): StoredImage {
   }
 }
 
-function usersOf(view: View, tag: ImageTag): readonly string[] {
+function usersOf(view: StoreView, tag: ImageTag): readonly string[] {
   return [...view.servicesIn(namespaceOf(tag))].flatMap((service) => {
     const { name, digest } = tagOf(service) ?? {}
     return name === tag.name && digest === tag.digest ? service.spec.name : []
@@ -92,7 +92,7 @@ function usersOf(view: View, tag: ImageTag): readonly string[] {
 }
 
 /** The images that services run under a name which has moved on or was removed, such as after a rollback. Pure. */
-function earlierImages(view: View, services: Iterable<Service>): readonly StoredImage[] {
+function earlierImages(view: StoreView, services: Iterable<Service>): readonly StoredImage[] {
   const tags = [...services].flatMap((service) => tagOf(service) ?? [])
   const earlier = tags.filter(({ name, digest, namespace }) => view.imageTag(name, namespace)?.digest !== digest)
   const distinct = new Map(earlier.map((tag) => [`${tag.namespace} ${tag.name} ${tag.digest}`, tag]))

@@ -5,7 +5,7 @@ import { rejectPlatform, tagName } from '../../model/data/stored-image.js'
 import type { Node } from '../../model/nodes/node.js'
 import type { TaskTemplate } from '../../model/spec/service.js'
 import { withLayers } from '../../protocol/store/resources/blob/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { liveHolders } from '../blobs/leader/placement.js'
 
 /**
@@ -13,7 +13,12 @@ import { liveHolders } from '../blobs/leader/placement.js'
  * @param nodes Those that could run the task.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION (the wrong platform)
  */
-export function storedPin(view: View, namespace: string, task: TaskTemplate, nodes: readonly Node[]): TaskTemplate | undefined {
+export function storedPin(
+  view: StoreView,
+  namespace: string,
+  task: TaskTemplate,
+  nodes: readonly Node[],
+): TaskTemplate | undefined {
   const { image: name, localImage, container } = task
   if (name === undefined || name.includes('@')) return undefined
   const stored = localImage?.name === name ? localImage.stored : view.imageTag(tagName(name), namespace)?.digest
@@ -24,7 +29,7 @@ export function storedPin(view: View, namespace: string, task: TaskTemplate, nod
 }
 
 /** What the name stands for now, if all of it is at hand. A build that gives the same image need not be taken out of its engine. */
-export function lastBuild(view: View, namespace: string, name: string): SavedBuild | undefined {
+export function lastBuild(view: StoreView, namespace: string, name: string): SavedBuild | undefined {
   const digest = view.imageTag(tagName(name), namespace)?.digest
   const blobs = withLayers(view, digest === undefined ? [] : [digest], namespace)
   if (digest === undefined || blobs.some((blob) => liveHolders(view, blob).length === 0)) return undefined

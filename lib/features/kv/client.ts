@@ -19,7 +19,7 @@ import { ttlMessage, ttlSchema } from '../../protocol/contract/apps/kv.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import { headOf, invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { ControlCaller, Params, UnaryMethod } from '../../protocol/contract/control.js'
+import type { ControlCaller, MethodParams, UnaryMethod } from '../../protocol/contract/control.js'
 import type { Version } from '../../protocol/contract/objects.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import type { WithCoordinator } from '../coordination/client.js'
@@ -32,7 +32,7 @@ import { withPrintableValue } from './printable.js'
 
 /** Resolves with the lease that ends with this peer or client. */
 type ProcessLease = (head: CallHead) => Promise<Pick<HeldLease, 'id' | 'signal' | 'writeKeys'>>
-type WireWrite = Params<'kv.transaction'>['writes'][number]
+type WireWrite = MethodParams<'kv.transaction'>['writes'][number]
 
 const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
 
@@ -49,7 +49,7 @@ export function kvOver(
 ): KV & { readonly [clockKey]: Clock } {
   const ephemeralKeys = new EphemeralKeys(logger)
   const nextPutId = numberedIds(nanoid)
-  const call = async <M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead) =>
+  const call = async <M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead) =>
     await caller.call(method, readParams(method, params), head)
   const transact = async (checks: readonly KeyCheck[], writes: readonly KeyWrite[], head: CallHead): Promise<Version> => {
     const params = readParams('kv.transaction', {
@@ -139,7 +139,7 @@ export function kvOver(
 /** A put with a lifetime travels as a transaction. These checks come first, so that an error names the put's own option. */
 function checkPutWithLifetime(
   name: string,
-  { key, value, ifVersion }: Params<'kv.put'>,
+  { key, value, ifVersion }: MethodParams<'kv.put'>,
   ttlMs: unknown,
   ephemeral: unknown,
 ): void {

@@ -7,11 +7,11 @@ import { putRunsLevel, runAt } from '../../model/apps/put-run.js'
 import { levelOf } from '../../model/level.js'
 import { defaultNamespace, inNamespace } from '../../model/tenants/namespace.js'
 import { gatheredPutBytesMax } from '../../protocol/contract/apps/kv.js'
-import type { Params } from '../../protocol/contract/control.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../protocol/contract/fingerprint.js'
 import { rejectionOf, type Store } from '../../protocol/store/store.js'
 
-type Put = Params<'kv.puts'>['puts'][number]
+type Put = MethodParams<'kv.puts'>['puts'][number]
 type Settled = PromiseSettledResult<number>
 
 /** Proposes the puts in their order, and resolves with the version or the error of each. */

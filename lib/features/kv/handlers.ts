@@ -9,16 +9,16 @@ import type { KeyValue } from '../../model/apps/kv.js'
 import { defaultNamespace, inNamespace, type Visibility } from '../../model/tenants/namespace.js'
 import type { kvMethods } from '../../protocol/contract/apps/kv.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
-import { type Params, type UnaryMethod, unknownOutcome } from '../../protocol/contract/control.js'
+import { type MethodParams, type UnaryMethod, unknownOutcome } from '../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../protocol/contract/fingerprint.js'
 import type { Op } from '../../protocol/store/command.js'
 import { namespacesSeen } from '../../protocol/store/resources/namespace/queries.js'
 import type { Store } from '../../protocol/store/store.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { submitPuts } from './gathered-puts.js'
 
 type KeyOp = Exclude<Extract<Op, { op: `kv.${string}` }>, { op: 'kv.expire' }>
-type Transaction = Params<'kv.transaction'>
+type Transaction = MethodParams<'kv.transaction'>
 /** Only the writes of a queue can increment. */
 type Write = Transaction['writes'][number] & { readonly increment?: number }
 
@@ -87,9 +87,9 @@ function asPutIfOne({ writes }: Transaction, context: CallContext): CallContext 
 }
 
 function* keysSeen(
-  view: View,
+  view: StoreView,
   visibility: Visibility,
-  { prefix, after, afterIn, start }: Params<'kv.list'>,
+  { prefix, after, afterIn, start }: MethodParams<'kv.list'>,
 ): Generator<KeyValue> {
   function* keysIn(namespace: string, past: string | undefined): Generator<KeyValue> {
     const startsLater = start !== undefined && (past === undefined || past < start)

@@ -3,16 +3,16 @@
 import type { KeyEntry, KeyList, KeyListOptions } from '../../protocol/contract/apps/kv.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import { headOf, invalidOption } from '../../protocol/contract/call-options.js'
-import type { Params, Result } from '../../protocol/contract/control.js'
+import type { MethodParams, MethodResult } from '../../protocol/contract/control.js'
 import { withPrintableValue } from './printable.js'
 
-type Page = Result<'kv.list'>
+type Page = MethodResult<'kv.list'>
 
 /** The entries and the version share the first page, which is read when either is first used. */
 export function keyList(
   prefix: string,
   o: KeyListOptions | undefined,
-  fetchPage: (params: Params<'kv.list'>, head: CallHead) => Promise<Page>,
+  fetchPage: (params: MethodParams<'kv.list'>, head: CallHead) => Promise<Page>,
 ): KeyList {
   const head = () => headOf('kv.list', o, ['limit', 'start', 'after'])
   head()

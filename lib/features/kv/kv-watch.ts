@@ -6,11 +6,11 @@ import { isSkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { KeyChange } from '../../protocol/contract/apps/kv.js'
-import type { ControlCaller, Params } from '../../protocol/contract/control.js'
+import type { ControlCaller, MethodParams } from '../../protocol/contract/control.js'
 import type { Change, KeyObject } from '../../protocol/contract/watch.js'
 import { withPrintableValue } from './printable.js'
 
-type Watch = Params<'watch'>
+type Watch = MethodParams<'watch'>
 
 /** Managers send a mark every 10 s. The rest allows for a slow link. */
 const silenceMs = 15_000

@@ -5,9 +5,9 @@ import { SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { checkDecoded, unreadSnapshot } from '../../base/machines/checks.js'
 import { setImmediate } from '../../base/timers.js'
-import { type Digest, type Machine, plainName } from '../../model/apps/machine.js'
+import { type MachineDigest, type MachineRecord, plainName } from '../../model/apps/machine.js'
 import type { AnyMachine } from '../../protocol/contract/apps/machines.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { CatchUp } from './catch-up.js'
 import { versionOf } from './codec-version.js'
 import { MachineDigests } from './digests.js'
@@ -21,7 +21,7 @@ import { Waiters, type WaitLimits } from './waiters.js'
 
 /** The tables of one period as a manager. */
 export interface MachineSource {
-  view(): Pick<View, 'machines' | 'version'>
+  view(): Pick<StoreView, 'machines' | 'version'>
   /** Aborts when the peer stops being a manager. */
   readonly ended: AbortSignal
   confirm(wait: WaitLimits): Promise<void>
@@ -77,7 +77,7 @@ export class MachineCopy {
   #stuck: string | undefined
   readonly #catchUp: CatchUp
   #digests = new MachineDigests(Number.POSITIVE_INFINITY)
-  #compared: Digest | undefined
+  #compared: MachineDigest | undefined
   /** The first difference since the last `restore`. */
   #difference: SkeinError | undefined
   /** Set if `restore` has ignored a checkpoint with commands. A snapshot of this copy would then lose them for good. */
@@ -122,7 +122,7 @@ export class MachineCopy {
     return record === undefined || (record.version ?? 0) === this.version
   }
 
-  get #record(): Machine | undefined {
+  get #record(): MachineRecord | undefined {
     return this.#source?.view().machines.get(this.name)
   }
 
@@ -134,7 +134,7 @@ export class MachineCopy {
   }
 
   /** The digest that the record lacks. It covers the commands since the checkpoint, and those that no digest has covered. */
-  nextDigest(): Omit<Digest, 'by'> | undefined {
+  nextDigest(): Omit<MachineDigest, 'by'> | undefined {
     const [record, to] = [this.#record, this.#position?.index]
     if (record?.checkpoint === undefined || to === undefined || this.#failed !== undefined) return undefined
     const { digest, checkpoint } = record
@@ -242,7 +242,7 @@ export class MachineCopy {
   }
 
   /** Compares this copy's results with the record's digest, once the copy has applied its commands. */
-  #compare(record: Machine | undefined): void {
+  #compare(record: MachineRecord | undefined): void {
     if (record?.checkpoint === undefined || record.id !== this.#position?.id || this.#failed !== undefined) return
     const { digest, checkpoint } = record
     this.#digests.forgetUpTo(Math.min(checkpoint.index, digest?.from ?? checkpoint.index))
@@ -324,7 +324,7 @@ export class MachineCopy {
     }
   }
 
-  #fail({ checkpoint }: Machine, step: 'decode' | 'restore', message: string, cause: unknown): void {
+  #fail({ checkpoint }: MachineRecord, step: 'decode' | 'restore', message: string, cause: unknown): void {
     const error = machineFailed(this.name, step, `${message}; this manager's replica has stopped: ${restartHint}`, { cause })
     this.#failed = { checkpoint: checkpoint?.id, error }
     this.#logger.error({ machine: this.name }, error.message)

@@ -2,7 +2,7 @@
 
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import type { CommandWriter } from '../../control/manager/api/writer.js'
-import { type Machine, machineKey, plainName } from '../../model/apps/machine.js'
+import { type MachineRecord, machineKey, plainName } from '../../model/apps/machine.js'
 import { inNamespace, type Visibility } from '../../model/tenants/namespace.js'
 import type { MachineInfo, machineMethods } from '../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../protocol/contract/call.js'
@@ -39,7 +39,16 @@ function headOf({ principal: { node }, ...head }: CallContext): CallHead {
   return node === undefined ? head : { ...head, by: node }
 }
 
-function present({ name, namespace, lastIndex, checkpoint, tailCommands, tailBytes, version, digest }: Machine): MachineInfo {
+function present({
+  name,
+  namespace,
+  lastIndex,
+  checkpoint,
+  tailCommands,
+  tailBytes,
+  version,
+  digest,
+}: MachineRecord): MachineInfo {
   const checkpointBytes = checkpoint?.sizeBytes ?? 0
   return {
     name: plainName(name),

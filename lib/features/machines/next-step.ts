@@ -1,5 +1,5 @@
 /** Decides what a manager's copy of a machine does next. Pure. */
-import type { Checkpoint, Machine } from '../../model/apps/machine.js'
+import type { Checkpoint, MachineRecord } from '../../model/apps/machine.js'
 
 export interface MachineCopyState {
   /** The machine's id, and the log index that the app's object has reached. Undefined while the object is as the app made it. */
@@ -13,18 +13,18 @@ export interface MachineCopyState {
 }
 
 export type MachineCopyStep =
-  | { readonly type: 'restore'; readonly record: Machine; readonly checkpoint: Checkpoint }
+  | { readonly type: 'restore'; readonly record: MachineRecord; readonly checkpoint: Checkpoint }
   /** The object is sound at `index`, and the tail has later commands. */
-  | { readonly type: 'apply'; readonly record: Machine; readonly index: number }
+  | { readonly type: 'apply'; readonly record: MachineRecord; readonly index: number }
   /** The object is sound at `index`, and the tables have nothing newer. */
   | { readonly type: 'rest'; readonly index: number }
   /** The object is sound at `index`. Older code applied the later commands, so only its checkpoint leads further. */
-  | { readonly type: 'wait'; readonly record: Machine; readonly index: number }
+  | { readonly type: 'wait'; readonly record: MachineRecord; readonly index: number }
   /** Only another checkpoint can repair the object. */
   | { readonly type: 'halt'; readonly reason: 'failed' | 'removed' | 'outdated' }
 
 /** @param version The log index that the tables have reached. */
-export function nextStep(state: MachineCopyState, record: Machine | undefined, version: number): MachineCopyStep {
+export function nextStep(state: MachineCopyState, record: MachineRecord | undefined, version: number): MachineCopyStep {
   const { position, failed, version: own = 0, mayAdopt } = state
   // After a second promotion, the tables start empty and are behind the object.
   if (position !== undefined && version < position.index)
@@ -45,6 +45,6 @@ export function nextStep(state: MachineCopyState, record: Machine | undefined, v
 }
 
 /** The newest version that has shaped the state. */
-export function newestVersion({ checkpoint, tailCommands, version = 0 }: Machine): number {
+export function newestVersion({ checkpoint, tailCommands, version = 0 }: MachineRecord): number {
   return Math.max(checkpoint?.version ?? 0, tailCommands > 0 ? version : 0)
 }

@@ -17,7 +17,7 @@ import type { CheckedChange, Namespace, NamespaceDetail, namespaceMethods } from
 import { confinedNamespaceOf } from '../../protocol/contract/principal.js'
 import { contentsOf, findNamespace } from '../../protocol/store/resources/namespace/queries.js'
 import { quotas, usageOf } from '../../protocol/store/resources/namespace/quotas.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { adoptOps, earlierData } from '../volumes/disks/earlier.js'
 import { rejectUnboundVolumes } from '../volumes/handlers.js'
 
@@ -90,7 +90,7 @@ export function namespaceHandlers(
 
 export type PurgeMethod = 'namespaces.contents' | 'namespaces.purge'
 
-function defaultOf(view: View): NamespaceRecord {
+function defaultOf(view: StoreView): NamespaceRecord {
   const atMs = view.cluster?.createdAtMs ?? 0
   return { id: defaultNamespace, name: defaultNamespace, labels: {}, createdAtMs: atMs, updatedAtMs: atMs, version: 0 }
 }

@@ -11,14 +11,14 @@ import type { Op } from '../../protocol/store/command.js'
 import { isInUse, nodeOfCopy } from '../../protocol/store/resources/transfer/queries.js'
 import { namespaceOfData } from '../../protocol/store/resources/volume/queries.js'
 import type { RowKind } from '../../protocol/store/rows.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { retireOp } from '../volumes/slots/plan.js'
 
 /** A larger command would hold the event loop of every manager for more than a few milliseconds. */
 const rowsPerCommand = 500
 
 /** Returns no operation once its rows are gone. */
-type Step = (view: View, namespace: string, wallMs: number) => readonly Op[] | 'wait'
+type Step = (view: StoreView, namespace: string, wallMs: number) => readonly Op[] | 'wait'
 
 /**
  * What a purge does with each kind of row, in order. A new kind does not compile without a line here.
@@ -111,7 +111,7 @@ const handlingByKind: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = 
 }
 
 /** Empty when only volumes can be left. `wait`: tasks are still stopping. */
-export function nextPurgeOps(view: View, namespace: string, wallMs: number): ReturnType<Step> {
+export function nextPurgeOps(view: StoreView, namespace: string, wallMs: number): ReturnType<Step> {
   for (const handling of Object.values(handlingByKind)) {
     const ops = typeof handling === 'function' ? handling(view, namespace, wallMs) : []
     if (ops === 'wait' || ops.length > 0) return ops
@@ -123,7 +123,7 @@ export function nextPurgeOps(view: View, namespace: string, wallMs: number): Ret
 const dataAwaitedMs = 24 * 3_600_000
 
 /** True if a purge forgets the data on this node, because no engine will delete it. */
-export function isDataAbandoned(view: View, id: string, nowMs: number): boolean {
+export function isDataAbandoned(view: StoreView, id: string, nowMs: number): boolean {
   const node = view.node(id)
   if (node === undefined) return true
   return node.state === 'down'
@@ -135,7 +135,7 @@ export function isDataAbandoned(view: View, id: string, nowMs: number): boolean 
  * The nodes that still have data which no list of volumes shows: copies that are being deleted, and the measured volumes on a
  * node that is away. A copy on a node that is down is not awaited, because its record outlasts the namespace.
  */
-export function awaitedNodes(view: View, namespace: string, nowMs: number): readonly Node[] {
+export function awaitedNodes(view: StoreView, namespace: string, nowMs: number): readonly Node[] {
   const isOwn = (name: string): boolean => namespaceOfData(view, name) === namespace
   const deleting = [...view.dataCopies()]
     .flatMap((copy) => (copy.isDropped && copy.names.some(isOwn) && nodeOfCopy(view, copy)) || [])
@@ -145,7 +145,7 @@ export function awaitedNodes(view: View, namespace: string, nowMs: number): read
 }
 
 /** The nodes on which volumes of the namespace were measured, unless their data is given up. */
-export function volumeHolders(view: View, namespace: string, nowMs: number): readonly Node[] {
+export function volumeHolders(view: StoreView, namespace: string, nowMs: number): readonly Node[] {
   return [...view.disks()]
     .filter(
       ({ node, sizes }) =>

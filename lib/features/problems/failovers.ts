@@ -4,7 +4,7 @@ import { messageOf } from '../../base/errors.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { StoredEvent } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 const failover = { kind: 'leader', action: 'failed-over', detail: 'elected without a handover' } as const
 const hourMs = 3_600_000
@@ -31,6 +31,6 @@ export function recordFailovers({ raft, store, node, logger, observeLeader }: Fe
 }
 
 /** The failovers of the last hour, oldest first. */
-export function recentFailovers({ events }: View, nowMs: number): readonly StoredEvent[] {
+export function recentFailovers({ events }: StoreView, nowMs: number): readonly StoredEvent[] {
   return [...events.valuesOf('nodes')].filter(({ action, atMs }) => action === failover.action && nowMs - atMs < hourMs)
 }

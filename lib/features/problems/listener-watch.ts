@@ -9,12 +9,12 @@ import { isProven } from '../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
 import type { TaskPort } from '../../model/traffic/port.js'
 import { routedIn } from '../../protocol/store/resources/service/port-wait.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
 
 export interface ListenerDeps {
   readonly clock: Pick<Clock, 'wallMs'>
-  readonly store: { view(): View }
+  readonly store: { view(): StoreView }
   readonly proxies: Pick<NodeProxies, 'call'>
   readonly usage: Pick<UsageWatch, 'lastRequests'>
 }
@@ -53,7 +53,7 @@ export class ListenerWatch {
     await Promise.all(due.slice(0, probesMax.services - this.#probing.size).map(({ id }) => this.#probe(view, id)))
   }
 
-  #isDue(view: View, { id, specVersion }: Service, problems: ReadonlySet<string>): boolean {
+  #isDue(view: StoreView, { id, specVersion }: Service, problems: ReadonlySet<string>): boolean {
     const [{ clock, usage }, { state, atMs }] = [this.#deps, this.of(id)]
     if (this.#probing.has(id) || Math.abs(clock.wallMs() - atMs) < restMs[state]) return false
     // MySQL and sshd ban a host for empty connections, so a port without a route is tried only after a failure.
@@ -61,7 +61,7 @@ export class ListenerWatch {
     return hasFailed || routedIn(view.spec(id, specVersion)).length > 0
   }
 
-  async #probe(view: View, id: string): Promise<void> {
+  async #probe(view: StoreView, id: string): Promise<void> {
     const tasks = [...view.tasksOfService(id)].filter((task) => task.observed === 'running' && task.desired === 'running')
     const responses: NodeProxyResponse[] = []
     const isAccepted = (): boolean => responses.some(({ problem }) => problem === undefined)
@@ -74,7 +74,7 @@ export class ListenerWatch {
     else this.#results.set(id, { state: 'refused', atMs, why, sinceMs: before.state === 'refused' ? before.sinceMs : atMs })
   }
 
-  async #sendProbe(view: View, task: Task): Promise<readonly NodeProxyResponse[]> {
+  async #sendProbe(view: StoreView, task: Task): Promise<readonly NodeProxyResponse[]> {
     const [node, ports] = [view.node(task.node ?? ''), visitedPorts(view.spec(task.service, task.specVersion))]
     if (node === undefined || node.state === 'down' || isFailing(task)) return []
     return await Promise.all(ports.map((port) => this.#deps.proxies.call(node, { type: 'probe', task: taskId(task), port })))
@@ -82,7 +82,7 @@ export class ListenerWatch {
 }
 
 /** A first version has the probes of its deploy. A connection would keep a service that may sleep awake. */
-export function isWatched(view: View, service: Service | undefined): boolean {
+export function isWatched(view: StoreView, service: Service | undefined): boolean {
   if (service === undefined || service.spec.update?.skipPortCheck || service.spec.autoscale?.min === 0) return false
   const wasGood = isProven(service) || (service.kept ?? []).some(({ verdict }) => verdict === 'good')
   return wasGood && visitedPorts(view.spec(service.id, service.specVersion)).length > 0

@@ -9,12 +9,12 @@ import {
 } from '../../control/manager/problem-context.js'
 import { closedBecause, type ResolutionCheck, recovered, serviceOutcome } from '../../control/manager/problem-outcome.js'
 import { isCurrent } from '../../control/orchestrator/index.js'
-import { span } from '../../model/nodes/host-measures.js'
+import { formatRoundedDuration } from '../../model/nodes/host-measures.js'
 import type { Service } from '../../model/spec/service.js'
 import { ranAtMostMs, settledMs, type Task, taskId } from '../../model/tasks/task.js'
 import { hasReason, taskText } from '../../model/tasks/task-status.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { hasCrashed, isServer, slotsRead } from './slot-problems.js'
 
 const dayMs = 86_400_000
@@ -26,13 +26,13 @@ export function ofCrashes({ view, nowMs }: ProblemContext, service: Service): Fo
   const [first, last] = [crashes[0], crashes.at(-1)]
   if (first === undefined || last === undefined || crashes.length < crashesMin) return undefined
   const { id, spec } = service
-  const count = `${spec.name}.${last.slot} crashed ${pluralize(crashes.length, 'time')} in ${span(nowMs - first.observedAtMs)}`
+  const count = `${spec.name}.${last.slot} crashed ${pluralize(crashes.length, 'time')} in ${formatRoundedDuration(nowMs - first.observedAtMs)}`
   return {
     id: `crashes/${id}`,
     kind: 'tasks',
     severity: 'warning',
     title: `${qualifiedName(service, spec.name)} crashes repeatedly`,
-    detail: `${count}, most recently ${span(nowMs - last.observedAtMs)} ago: ${taskText(last)}`,
+    detail: `${count}, most recently ${formatRoundedDuration(nowMs - last.observedAtMs)} ago: ${taskText(last)}`,
     remedy: `read its output with skein task logs ${taskId(last)}; a new version or skein service restart ${spec.name} resets the count`,
     scope: namespaceOf(service),
     service: id,
@@ -51,13 +51,13 @@ export const endOfCrashes: ResolutionCheck = (context, id) =>
   )
 
 /** The last day's crashes of the current version, in the slot that has the most. Oldest first. */
-export function recentCrashes(view: View, service: Service, nowMs: number): readonly Task[] {
+export function recentCrashes(view: StoreView, service: Service, nowMs: number): readonly Task[] {
   return crashesBySlot(view, service, nowMs)
     .map((crashes) => crashes.filter((task) => isCurrent(view, task)))
     .reduce((most, crashes) => (crashes.length > most.length ? crashes : most), [])
 }
 
-function crashesBySlot(view: View, service: Service, nowMs: number): readonly (readonly Task[])[] {
+function crashesBySlot(view: StoreView, service: Service, nowMs: number): readonly (readonly Task[])[] {
   if (service.spec.mode?.job !== undefined) return []
   // Failed starts are left out. They are listed while they last, and often end for good once a dependency is up.
   const counts = (task: Task): boolean =>

@@ -2,7 +2,7 @@
 
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
-import { span } from '../../model/nodes/host-measures.js'
+import { formatRoundedDuration } from '../../model/nodes/host-measures.js'
 import { holderOf, labelOfKey } from '../../model/tenants/access-key.js'
 
 /** Both how early the problem is listed, and how recent the key's last use must be. It covers a weekly pipeline. */
@@ -23,7 +23,7 @@ export function* findExpiringKeys({ view, wallMs }: ProblemContext): Generator<F
       id: `accessKey/${id}`,
       kind: 'certificate',
       severity: 'warning',
-      title: `The access ${labelOfKey(holder)} is in use, and expires in ${span(leftMs)}`,
+      title: `The access ${labelOfKey(holder)} is in use, and expires in ${formatRoundedDuration(leftMs)}`,
       detail: `at ${new Date(expiresAtMs).toISOString()}, its clients lose their connections, locks and queues`,
       remedy: `give its clients a new key (${create}), then run ${revoke}`,
       ...(holder.namespace !== undefined && { scope: holder.namespace }),

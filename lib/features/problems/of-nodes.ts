@@ -13,7 +13,7 @@ import {
 import { findLevel, softwareOf } from '../../model/level.js'
 import { closedPortRemedy, portsOf } from '../../model/nodes/dials.js'
 import { driverTroubles } from '../../model/nodes/driver-status.js'
-import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../model/nodes/host-measures.js'
+import { formatRoundedDuration, type HostMeasure, hostMeasures, isPast, listOf } from '../../model/nodes/host-measures.js'
 import { lockedOutRemedy, type Node, returnsUntilMs } from '../../model/nodes/node.js'
 import { nodeText } from '../../model/nodes/node-status.js'
 import { isLagging } from '../../model/nodes/overload.js'
@@ -108,7 +108,7 @@ function ofStall({ view, load, quorum, voterIds = [], isSilent }: ProblemContext
     outage: votes(node) && margin < 0,
     title: `The disk of ${node.name} takes no writes`,
     detail: joinNonEmpty(
-      `a write has waited for ${span(load(node.id)?.writeAgeMs ?? 0)}; no task can start there, and running ones may hang`,
+      `a write has waited for ${formatRoundedDuration(load(node.id)?.writeAgeMs ?? 0)}; no task can start there, and running ones may hang`,
       isCritical && (margin < 0 ? 'nothing in the cluster can be changed' : 'the loss of one more manager stops all changes'),
     ),
     remedy: stalledDiskRemedy,
@@ -207,7 +207,7 @@ export function* findHosts(context: ProblemContext, nodeProblems: ReadonlyMap<st
       title: `The host of ${name} fails the check of ${[...new Set(last.findings.map(({ check }) => check))].join(' and ')}`,
       detail: joinNonEmpty(
         ...last.findings.map(({ text }) => text),
-        `checked ${span(Math.max(1_000, context.nowMs - last.checkedAtMs))} ago`,
+        `checked ${formatRoundedDuration(Math.max(1_000, context.nowMs - last.checkedAtMs))} ago`,
       ),
       remedy: joinNonEmpty(...last.findings.map(({ remedy }) => remedy)),
       sinceMs: last.sinceMs,

@@ -8,7 +8,7 @@ import {
   recovered,
   unknownBecause,
 } from '../../control/manager/problem-outcome.js'
-import { limits, span } from '../../model/nodes/host-measures.js'
+import { formatRoundedDuration, hostThresholds } from '../../model/nodes/host-measures.js'
 import { describeLag, isLagging, lagLimitMs, lagRemedy, overloadRemedy } from '../../model/nodes/overload.js'
 import { recentFailovers } from './failovers.js'
 
@@ -21,7 +21,7 @@ export function* findLag({ view, load: loadOf, isSilent }: ProblemContext): Gene
   for (const node of view.nodes()) {
     const load = loadOf(node.id)
     if (!isLagging(load) || node.state === 'down' || isSilent(node)) continue
-    const severity = (load?.syncMs ?? 0) >= limits.syncMs.stop ? 'critical' : 'warning'
+    const severity = (load?.syncMs ?? 0) >= hostThresholds.syncMs.stop ? 'critical' : 'warning'
     yield {
       id: `lag/${node.id}`,
       kind: 'host',
@@ -65,7 +65,7 @@ export function* findElections(context: ProblemContext): Generator<FoundProblem>
     kind: 'host',
     severity: 'warning',
     title: 'The cluster keeps losing its leader',
-    detail: `${failovers.length} unplanned elections in ${span(nowMs - first.atMs)}, the last ${span(nowMs - last.atMs)} ago; writes pause during each`,
+    detail: `${failovers.length} unplanned elections in ${formatRoundedDuration(nowMs - first.atMs)}, the last ${formatRoundedDuration(nowMs - last.atMs)} ago; writes pause during each`,
     remedy:
       ifLagging(context, managers)?.remedy ??
       "check the managers' CPU load and network, and whether they crash; skein events lists the elections",

@@ -4,14 +4,14 @@ import type { FoundProblem, ProblemContext } from '../../control/manager/problem
 import { closedBecause, type ProblemOutcome, recovered, serviceOutcome } from '../../control/manager/problem-outcome.js'
 import { rebalanceBlocker } from '../../control/orchestrator/rebalance/blockers.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
-import { Mover } from '../../scheduler/index.js'
+import { TaskMover } from '../../scheduler/index.js'
 
 /** A node that has just returned may fail again, and a rolling restart of the hosts moves the tasks once more. */
 const graceMs = 30_000
 
 export function* findLostSpread({ view, nowMs }: ProblemContext): Generator<FoundProblem> {
   if (view.nodeCount() < 2) return
-  const mover = new Mover(view, nowMs)
+  const mover = new TaskMover(view, nowMs)
   for (const service of view.services()) {
     const running = view.runningOfService(service.id)
     if (running.size !== 1 || service.spec.placement?.rebalance) continue

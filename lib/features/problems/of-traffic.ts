@@ -10,7 +10,7 @@ import {
   unknownBecause,
   unknownMsMax,
 } from '../../control/manager/problem-outcome.js'
-import { listOf, span } from '../../model/nodes/host-measures.js'
+import { formatRoundedDuration, listOf } from '../../model/nodes/host-measures.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as PublicService } from '../../protocol/contract/service-state.js'
@@ -57,7 +57,7 @@ export function ofErrors(
     causes: [tasksProblemId(id), ...nodes.sort().map(nodeProblemId), ...undialled.sort().map((node) => `dial/${node}`)],
     asEffect: `${qualifiedName(service, spec.name)} failed ${numbers}`,
     isLive: true,
-    ...(agoMs >= silentMs && { unknown: `no request has come for ${span(agoMs)}; send a few to find out` }),
+    ...(agoMs >= silentMs && { unknown: `no request has come for ${formatRoundedDuration(agoMs)}; send a few to find out` }),
   }
 }
 
@@ -91,6 +91,6 @@ export function endOfErrors(context: ProblemContext, id: string): ProblemOutcome
     const [agoMs, hasSuccess] = [context.wallMs - last.atMs, last.isMixed || last.servedSince > 0]
     if (agoMs < (hasSuccess || entrancesOf(presented).length === 0 ? silentMs : unknownMsMax))
       return unknownBecause('too few requests have succeeded since')
-    return closedBecause(`too few requests have succeeded to tell, and none has come for ${span(agoMs)}`)
+    return closedBecause(`too few requests have succeeded to tell, and none has come for ${formatRoundedDuration(agoMs)}`)
   })
 }

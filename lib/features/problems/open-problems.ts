@@ -10,7 +10,7 @@ import {
   unknownBecause,
   unknownMsMax,
 } from '../../control/manager/problem-outcome.js'
-import type { Notice } from '../../model/problem.js'
+import type { SentAlert } from '../../model/problem.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
 import { type DatedProblem, dateProblems } from './list.js'
@@ -57,7 +57,7 @@ export class OpenProblems {
   }
 
   /** A notice does not tell `default` from the cluster itself, so only the notice of a service is shown in `default`. */
-  #inherit({ view, nowMs }: ProblemContext, { id, kind, severity, title, sinceMs, namespace }: Notice): void {
+  #inherit({ view, nowMs }: ProblemContext, { id, kind, severity, title, sinceMs, namespace }: SentAlert): void {
     const service = view.service(headOf(id)[1])
     const problem: DatedProblem = {
       ...({ kind, severity } as Pick<Problem, 'kind' | 'severity'>),

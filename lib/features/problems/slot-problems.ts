@@ -5,7 +5,15 @@ import { isCurrent, isSuspended, slotEnd } from '../../control/orchestrator/inde
 import { waitsForData } from '../../model/data/volume.js'
 import { isFailing } from '../../model/spec/health.js'
 import type { Service } from '../../model/spec/service.js'
-import { endedWithNode, isTerminal, ranAtMostMs, rank, settledMs, type Task, wasDisplaced } from '../../model/tasks/task.js'
+import {
+  endedWithNode,
+  isTerminal,
+  ranAtMostMs,
+  settledMs,
+  type Task,
+  taskStateRank,
+  wasDisplaced,
+} from '../../model/tasks/task.js'
 import { volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
 
 /** The most telling first. `looping`: the task runs now, but its last attempts have crashed. `node`: a node is the cause. */
@@ -67,7 +75,9 @@ function ofSlot(
   hasProblem: (node: string) => boolean,
 ): SlotProblem | 'finished' | undefined {
   const tasks = [...view.tasksOfSlot(service.id, slot)]
-  const live = tasks.filter(({ observed, desired }) => !isTerminal(observed) && rank(desired) <= rank('running'))
+  const live = tasks.filter(
+    ({ observed, desired }) => !isTerminal(observed) && taskStateRank(desired) <= taskStateRank('running'),
+  )
   const task = live.find(({ observed }) => observed === 'running') ?? live.at(-1) ?? tasks.at(-1)
   if (task === undefined || task.desired === 'remove' || isSuspended(view, task)) return undefined
   const isLive = live.length > 0

@@ -5,7 +5,7 @@ import { makeId } from '../../base/ids.js'
 import type { NewJob, QueueJobState } from '../../model/apps/queue.js'
 import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import type { CallHead } from '../../protocol/contract/call.js'
-import type { Result } from '../../protocol/contract/control.js'
+import type { MethodResult } from '../../protocol/contract/control.js'
 import { callClockOf, type HolderDeps } from '../coordination/deps.js'
 import { afterMicrotasks, countFitting } from './batch.js'
 import type { KeyChanges, RequestWeight } from './input.js'
@@ -133,7 +133,7 @@ export class JobAdder {
         { requestId: makeId(random), deadlineMs },
       )
       this.#knowsReplace ||= entries.some(({ replace }, at) => replace !== undefined && Array.isArray(responses[at]))
-      const again = commands.flatMap((parts, at) => deliver(parts, responses[at] as Result<'queues.add'>[number]))
+      const again = commands.flatMap((parts, at) => deliver(parts, responses[at] as MethodResult<'queues.add'>[number]))
       if (again.length > 0) this.#pending = [...again, ...this.#pending]
     } catch (error) {
       const isOpen = isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')
@@ -187,7 +187,7 @@ function commandsOf(batch: readonly Pending[]): readonly (readonly Pending[])[] 
 }
 
 /** Returns the parts to send again. When a shared command is refused, some of its parts may still fit by themselves. */
-function deliver(parts: readonly Pending[], response: Result<'queues.add'>[number]): readonly Pending[] {
+function deliver(parts: readonly Pending[], response: MethodResult<'queues.add'>[number]): readonly Pending[] {
   if (!('code' in response)) {
     const last = response.at(-1)
     const version = typeof last === 'number' ? last : 0

@@ -6,7 +6,7 @@ import { messageOf, SkeinError } from '../../base/errors.js'
 import { packData, unpackData } from '../../base/wire/app-data.js'
 import { commitBytesMax, resultBytesMax } from '../../model/apps/queue.js'
 import type { Revocation, TakenJob } from '../../protocol/contract/apps/queues.js'
-import type { Params } from '../../protocol/contract/control.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 import { unexpectedOptionError } from '../coordination/duty-options.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import type { LockLosses } from '../coordination/lock-losses.js'
@@ -21,7 +21,7 @@ import type { Stopwatch } from './stopwatches.js'
 import { attemptChannel, traced } from './tracing.js'
 import type { Job } from './types.js'
 
-export type AttemptOutcome = Omit<Params<'queues.exchange'>['ends'][number], 'id' | 'turn'>
+export type AttemptOutcome = Omit<MethodParams<'queues.exchange'>['ends'][number], 'id' | 'turn'>
 
 export interface AttemptDeps {
   readonly queue: string

@@ -7,13 +7,13 @@ import type { QueueJobSummary, QueueStatus, Queues } from '../../protocol/contra
 import type { Call } from '../../protocol/contract/call.js'
 import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { Params } from '../../protocol/contract/control.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 
 /** A million jobs take a thousand commands. */
 const bulkDeadlineMs = 300_000
 
 export function queuesClient({ call }: ClientCalls): Pick<Cluster, 'queues'> {
-  const configure = async (name: string, params: Params<'queues.configure'>, o: Call | undefined): Promise<void> => {
+  const configure = async (name: string, params: MethodParams<'queues.configure'>, o: Call | undefined): Promise<void> => {
     await call('queues.configure', params, o, { name })
   }
   const queues: Queues = {

@@ -12,21 +12,21 @@ import {
   isName,
   type NewJob,
   queueNameMessage,
+  type queueOptionRanges,
   rangeMessage,
-  type ranges,
 } from '../../model/apps/queue.js'
 import { keyChangesSchema } from '../../protocol/contract/apps/queues.js'
 import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
-import type { Params } from '../../protocol/contract/control.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 import { unexpectedOptionError } from '../coordination/duty-options.js'
 import type { JobDefaults, JobKeys, JobOptions, JobWrite } from './types.js'
 
-export type KeyChanges = NonNullable<Params<'queues.add'>['entries'][number]['keys']>
+export type KeyChanges = NonNullable<MethodParams<'queues.add'>['entries'][number]['keys']>
 
 export const defaultOptions = ['priority', 'attemptsMax', 'backoffMs', 'backoffMaxMs', 'timeoutMs']
 export const jobOptions = ['id', 'replace', 'delayMs', 'group', ...defaultOptions]
 
-export function numberOf(label: string, option: keyof typeof ranges, value: unknown, byDefault: number): number {
+export function numberOf(label: string, option: keyof typeof queueOptionRanges, value: unknown, byDefault: number): number {
   if (value === undefined) return byDefault
   // `dueAt - Date.now()` is negative for a job that is overdue.
   if (option === 'delayMs' && typeof value === 'number' && value < 0) return 0

@@ -7,7 +7,7 @@ import { settlesWithin } from '../../base/pause.js'
 import { markIgnorable } from '../../base/wire/known-fields.js'
 import { isFailure, jobsPerCommand } from '../../model/apps/queue.js'
 import type { ActivityUpdate, Revocation, TakenJob, WorkerNotice } from '../../protocol/contract/apps/queues.js'
-import type { Params } from '../../protocol/contract/control.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 import type { HolderDeps } from '../coordination/deps.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import { ActivitySender } from './activity/activity-sender.js'
@@ -17,7 +17,7 @@ import type { FailureReporter } from './failure-reporter.js'
 import { type RequestWeight, weightOfKeys } from './input.js'
 import type { ChosenLease } from './lease-selector.js'
 
-export type EndedAttempt = Params<'queues.exchange'>['ends'][number]
+export type EndedAttempt = MethodParams<'queues.exchange'>['ends'][number]
 
 export interface WorkerSessionDeps extends AttemptDeps, Pick<HolderDeps, 'random' | 'caller'> {
   readonly worker: string

@@ -9,9 +9,9 @@ import { describeData, isPath, sourceOf } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import type { rebuildMethods } from '../../protocol/contract/data/rebuild.js'
 import { findService } from '../../protocol/store/index.js'
+import { namespaceView } from '../../protocol/store/namespace-view.js'
 import { isRehearsal, lostBindings } from '../../protocol/store/resources/cluster/rebuild.js'
 import { stacksInRebuild } from '../../protocol/store/resources/stack/queries.js'
-import { within } from '../../protocol/store/within.js'
 import { rehearsalWarning } from '../backup/restore-warnings.js'
 import { planRebuild, type RebuildHost } from './placement.js'
 
@@ -35,7 +35,7 @@ export function rebuildManager(deps: FeatureDeps) {
     },
     'rebuild.start': ({ service: ref }, context) =>
       writer.once(context, () => {
-        const service = ref === undefined ? undefined : findService(within(store.view(), context), ref).id
+        const service = ref === undefined ? undefined : findService(namespaceView(store.view(), context), ref).id
         return writer.submit([{ op: 'rehearsal.start', ...(service && { service }) }], context)
       }),
   }

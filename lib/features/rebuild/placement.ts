@@ -4,7 +4,7 @@ import { formatMemory } from '../../base/text/size-text.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
 import { absenceOf, unsuitabilityOf } from '../../control/orchestrator/volumes/targets.js'
 import { isLost, oldNodeOf } from '../../model/data/rebuild.js'
-import { isWithin, overlaps } from '../../model/data/transfer.js'
+import { isWithin, sourcesOverlap } from '../../model/data/transfer.js'
 import { bindCommand, describeData, isPath, shellName, slotOfPath, sourceOf, unscopedData } from '../../model/data/volume.js'
 import type { Node } from '../../model/nodes/node.js'
 import { meetsConstraints } from '../../model/spec/constraints.js'
@@ -16,7 +16,7 @@ import { bindingsOfStack } from '../../protocol/store/resources/stack/data.js'
 import { stacksInRebuild } from '../../protocol/store/resources/stack/queries.js'
 import { closureOf, occupantOf, slotsWithData } from '../../protocol/store/resources/transfer/queries.js'
 import { dataOfTask, namespaceOfData, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { bindingsOfPath, tiedTo } from '../../scheduler/index.js'
 
 /** An archive of the run. It also holds the bindings whose paths lie in its directory. */
@@ -61,7 +61,7 @@ const reasonsMax = 3
 
 /** @param machines By node id. A node whose engine has not answered gets nothing. */
 export function planRebuild(
-  view: View,
+  view: StoreView,
   archives: readonly BackupArchive[],
   machines: ReadonlyMap<string, RebuildHost>,
 ): RebuildPlan {
@@ -113,7 +113,7 @@ export function planRebuild(
 }
 
 /** A stack keeps a node of its old name. Otherwise it goes where all its services and data fit. */
-function placeStacks(view: View, lost: readonly Group[], sites: readonly Site[]): readonly StackPlacement[] {
+function placeStacks(view: StoreView, lost: readonly Group[], sites: readonly Site[]): readonly StackPlacement[] {
   const hasNode = ({ node }: StackNode): number => Number(view.nodeByName(node) !== undefined)
   const stacks = stacksInRebuild(view).toSorted((a, b) => hasNode(b) - hasNode(a))
   return stacks.map((stack) => {
@@ -136,7 +136,7 @@ function placeStacks(view: View, lost: readonly Group[], sites: readonly Site[])
 }
 
 /** All lost data of a stack as one group. */
-function stackGroupOf(view: View, stack: StackNode, lost: readonly Group[]): Group {
+function stackGroupOf(view: StoreView, stack: StackNode, lost: readonly Group[]): Group {
   const own = bindingsOfStack(view, stack)
   const groups = lost.filter(({ names }) => names.some((name) => own.includes(name)))
   const [tiedNode] = own.flatMap((name) => view.node(volumeOwnerOf(view, name)?.node ?? '')?.name ?? [])
@@ -148,7 +148,7 @@ function stackGroupOf(view: View, stack: StackNode, lost: readonly Group[]): Gro
   }
 }
 
-function withItsStack(view: View, group: Group, stacks: readonly StackPlacement[]): Group {
+function withItsStack(view: StoreView, group: Group, stacks: readonly StackPlacement[]): Group {
   const stack = stacks.find(({ name, namespace }) =>
     bindingsOfStack(view, { stack: name, ...inNamespace(namespace) }).some((each) => group.names.includes(each)),
   )
@@ -163,7 +163,7 @@ function reserve(site: Site, group: Group): void {
 }
 
 /** The bindings of the slots that the services will fill. Parked slots return first. */
-function mountedData(view: View): ReadonlySet<string> {
+function mountedData(view: StoreView): ReadonlySet<string> {
   const slots = slotsWithData(view).filter(({ service, specVersion, slot }) => {
     const replicas = Math.max(1, view.spec(service, specVersion)?.mode.replicas ?? 0)
     const returning = view.service(service)?.parked?.slice(0, replicas) ?? []
@@ -173,12 +173,17 @@ function mountedData(view: View): ReadonlySet<string> {
 }
 
 /** The order in which a removed service that is deployed again needs its data: the recorded slots, and then the lowest. */
-function returnRank(view: View, name: string): number {
+function returnRank(view: StoreView, name: string): number {
   if (view.volume(name)?.leftBy !== undefined) return 0
   return isPath(name) ? slotOfPath(name) : 1
 }
 
-function siteOf(view: View, node: Node, archives: readonly BackupArchive[], machines: ReadonlyMap<string, RebuildHost>): Site {
+function siteOf(
+  view: StoreView,
+  node: Node,
+  archives: readonly BackupArchive[],
+  machines: ReadonlyMap<string, RebuildHost>,
+): Site {
   const isHere = (name: string): boolean => volumeOwnerOf(view, name)?.node === node.id
   const sources = [...view.volumes()].flatMap(({ name }) => (isHere(name) ? sourceOf(name) : []))
   const oldNodes = new Set(archives.flatMap(({ binding, nodeName }) => (isHere(binding) ? nodeName : [])))
@@ -186,7 +191,7 @@ function siteOf(view: View, node: Node, archives: readonly BackupArchive[], mach
 }
 
 /** A slot ties the data that it mounts, including the paths that it only reads. */
-function groupsOf(view: View, archives: readonly BackupArchive[]): readonly Group[] {
+function groupsOf(view: StoreView, archives: readonly BackupArchive[]): readonly Group[] {
   const sets = slotsWithData(view)
     .map((slot) => dataOfTask(view, slot).flatMap(({ name, binds }) => (binds ? name : bindingsOfPath(view, name).slice(0, 1))))
     .filter((set) => set.length > 1)
@@ -208,10 +213,10 @@ function groupsOf(view: View, archives: readonly BackupArchive[]): readonly Grou
 }
 
 /** Data that a machine still has may be newer than the run, so only an operator chooses between them. */
-function existingData(view: View, { names }: Group, sites: readonly Site[]): string | undefined {
+function existingData(view: StoreView, { names }: Group, sites: readonly Site[]): string | undefined {
   for (const { node, machine, sources } of sites) {
     const isForeign = (source: string): boolean =>
-      !sources.some((each) => overlaps(each, source)) && occupantOf(view, node.id, source) === undefined
+      !sources.some((each) => sourcesOverlap(each, source)) && occupantOf(view, node.id, source) === undefined
     const name = names.find((each) => machine?.found.includes(sourceOf(each)) && isForeign(sourceOf(each)))
     if (name !== undefined)
       return `${node.name} already has a ${describeData(name)}; remove it there, or keep it with \`${bindCommand(name, node.name)}\``
@@ -219,13 +224,13 @@ function existingData(view: View, { names }: Group, sites: readonly Site[]): str
   return undefined
 }
 
-function blockerOf(view: View, group: Group, { node, machine, planned, sources }: Site): string | undefined {
+function blockerOf(view: StoreView, group: Group, { node, machine, planned, sources }: Site): string | undefined {
   const { names, tiedNode = node.name } = group
   if (group.nodelessStack !== undefined) return `stack ${group.nodelessStack} has no node`
   if (tiedNode !== node.name) return `the tasks have other data on ${tiedNode}`
   const absence = absenceOf(node) ?? (machine === undefined ? `the engine of ${node.name} does not respond` : undefined)
   if (absence !== undefined) return absence
-  const twin = ownNamesOf(group).find((name) => sources.some((source) => overlaps(source, sourceOf(name))))
+  const twin = ownNamesOf(group).find((name) => sources.some((source) => sourcesOverlap(source, sourceOf(name))))
   if (twin !== undefined)
     return `${node.name} has other data at that path (add a node, or give it up with \`skein volume rm --force ${shellName(twin)}\`)`
   // A directory may lie on any disk, and an interrupted import has taken an unknown part of its space. The import checks those.
@@ -241,7 +246,7 @@ function ownNamesOf({ names, archives }: Group): readonly string[] {
 }
 
 /** What shared a node stays together, and what did not stays apart. That keeps affinities and spreads as they were. */
-function byPreference(view: View, { names, oldNode }: Group) {
+function byPreference(view: StoreView, { names, oldNode }: Group) {
   const ranks = ({ node, oldNodes, planned }: Site): readonly number[] => [
     Number(
       ![...view.dataCopies()].some((each) => each.node === node.id && !each.isDropped && names.includes(each.names[0] ?? '')),
@@ -261,7 +266,7 @@ function bytesOf(groups: readonly Group[], isCounted: (archive: BackupArchive) =
   return groups.flatMap(({ archives }) => archives.filter(isCounted)).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
 }
 
-function placementOf(view: View, name: string, outcome: Omit<VolumePlacement, 'name' | 'from'>): VolumePlacement {
+function placementOf(view: StoreView, name: string, outcome: Omit<VolumePlacement, 'name' | 'from'>): VolumePlacement {
   const [namespace, binding] = [namespaceOfData(view, name), view.volume(name)]
   const displayName = namespace === defaultNamespace ? name : unscopedData(name)
   return { name: displayName, ...inNamespace(namespace), from: binding ? oldNodeOf(binding) : '', ...outcome }
@@ -272,7 +277,7 @@ function missingDataMessage(name: string): string {
   return `the backup lacks it; take it from another with \`${other}\`, or start without it with \`${bindCommand(name)} --empty\``
 }
 
-function unmetConstraints(view: View): RebuildPlan['unmet'] {
+function unmetConstraints(view: StoreView): RebuildPlan['unmet'] {
   const nodes = [...view.nodes()]
   return [...view.services()].flatMap(({ spec, namespace }) =>
     (spec.placement?.constraints ?? [])

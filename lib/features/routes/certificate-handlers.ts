@@ -4,7 +4,7 @@ import { X509Certificate } from 'node:crypto'
 import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
-import { sees } from '../../model/tenants/namespace.js'
+import { canSee } from '../../model/tenants/namespace.js'
 import { plainHost } from '../../model/traffic/http-route.js'
 import type { Certificate, certificateMethods } from '../../protocol/contract/routes.js'
 import type { AcmeController } from './acme-controller.js'
@@ -18,7 +18,7 @@ export function certificateHandlers(
   const list = (context: CallContext): readonly Certificate[] => {
     const controller = acmeController()
     return evaluateRouteCertificates(certificateDeps(deps), (host) => controller?.failureOf(host))
-      .filter((each) => sees(context, each))
+      .filter((each) => canSee(context, each))
       .map(({ changesAtMs: _, pem, ...each }) => ({
         ...each,
         ...(each.notAfter && pem !== undefined && detailsOf(pem, each.source)),

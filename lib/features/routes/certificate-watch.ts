@@ -1,5 +1,5 @@
 import { type ControllerDeps, type ControllerLoop, controllerLoop } from '../../control/manager/controllers/controller.js'
-import { clipped, type EventFacts } from '../../model/event.js'
+import { type EventFacts, truncateEventText } from '../../model/event.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { EvaluatedCertificate } from './route-certificates.js'
 
@@ -40,5 +40,11 @@ function keyOf({ host, source, state, notAfter }: EvaluatedCertificate): string 
 
 /** The kind is `service`, because managers of earlier releases refuse an unknown kind. */
 function eventOf({ service, namespace, state, problem = '' }: EvaluatedCertificate): EventFacts {
-  return { kind: 'service', action: `certificate-${state}`, name: service, detail: clipped(problem), ...inNamespace(namespace) }
+  return {
+    kind: 'service',
+    action: `certificate-${state}`,
+    name: service,
+    detail: truncateEventText(problem),
+    ...inNamespace(namespace),
+  }
 }

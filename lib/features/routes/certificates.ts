@@ -7,21 +7,21 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
-import { invalid } from '../../model/validate.js'
-import type { Sealed } from '../../protocol/store/backup-rule.js'
+import { invalidSpecError } from '../../model/validate.js'
+import type { SealedRecord } from '../../protocol/store/backup-rule.js'
 import { pemOf } from '../../protocol/store/resources/service/http-routes.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 export interface CertificateDeps {
-  readonly view: View
+  readonly view: StoreView
   readonly wallMs: number
   open(secret: string): Uint8Array | undefined
 }
 
 export function certificateDeps(deps: {
-  readonly store: { view(): View }
+  readonly store: { view(): StoreView }
   readonly clock: Clock
-  openSecret(secret: Sealed): Uint8Array
+  openSecret(secret: SealedRecord): Uint8Array
 }): CertificateDeps {
   const view = deps.store.view()
   const open = (id: string): Uint8Array | undefined => {
@@ -91,6 +91,7 @@ export function rejectBadCertificates(
     if (typeof tls !== 'object' || before.some((was) => was.host === host && isDeepStrictEqual(was.tls, tls))) continue
     const pem = pemOf(view, route, namespace, open)
     const fault = pem === undefined ? undefined : certificateFault(pem, host, wallMs)
-    if (fault !== undefined) throw invalid(`routes[${index}].tls`, `the certificate in secret ${tls.secret} ${fault}`, tls.secret)
+    if (fault !== undefined)
+      throw invalidSpecError(`routes[${index}].tls`, `the certificate in secret ${tls.secret} ${fault}`, tls.secret)
   }
 }

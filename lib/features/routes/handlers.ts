@@ -9,7 +9,7 @@ import { isReachable } from '../../model/traffic/port.js'
 import { targetOf } from '../../model/traffic/url-target.js'
 import type { routeMethods } from '../../protocol/contract/routes.js'
 import { findService } from '../../protocol/store/index.js'
-import { within } from '../../protocol/store/within.js'
+import { namespaceView } from '../../protocol/store/namespace-view.js'
 import { certificateDeps } from './certificates.js'
 import { confirmRoutes, mayServeWithoutPeer } from './confirm.js'
 
@@ -25,7 +25,7 @@ export function routeHandlers(
   const tasks = taskHandlers(deps)
   return {
     'routes.hold': async ({ ref, forMs }, context) => {
-      const { id, spec, specVersion } = findService(within(store.view(), context), ref)
+      const { id, spec, specVersion } = findService(namespaceView(store.view(), context), ref)
       if (!isReachable(store.view().spec(id, specVersion)?.task ?? {})) {
         const message = `service ${spec.name} has no routes or ports, so there are no requests to hold`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'hold', reason: 'not-applicable' })
@@ -37,7 +37,9 @@ export function routeHandlers(
     'routes.confirm': async ({ services, withinMs }, context) => {
       const view = store.view()
       // A service that was removed meanwhile has no routes to confirm.
-      const routed = services.filter((id) => within(view, context).service(id) !== undefined && deps.catalogEntry(id)?.routes)
+      const routed = services.filter(
+        (id) => namespaceView(view, context).service(id) !== undefined && deps.catalogEntry(id)?.routes,
+      )
       const nodes = routed.length === 0 ? [] : [...view.nodes()]
       const node = (id: string) => store.view().node(id)
       const problems = await confirmRoutes({ ...deps, node }, nodes, { services: routed, withinMs })

@@ -9,13 +9,13 @@ import { routeOptionFields } from '../../model/traffic/route-option-fields.js'
 import { isOutside, type RateLimit, resolveRateLimit } from '../../model/traffic/route-options.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
 import type { OwnedRoute } from '../../protocol/store/resources/service/http-routes.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 const step = (text: string, state: PathStep['state'] = 'ok'): PathStep => ({ step: 'option', state, text })
 const listed = (ranges: readonly string[]): string => ranges.slice(0, 5).join(', ') + (ranges.length > 5 ? ', …' : '')
 
 export function optionSteps(
-  view: View,
+  view: StoreView,
   { allow, deny, redirectTo, rateLimit, basicAuth, forwardAuth, service }: OwnedRoute,
 ): readonly PathStep[] {
   return [
@@ -28,7 +28,7 @@ export function optionSteps(
   ].filter((each) => each !== undefined)
 }
 
-function evaluateRateLimit(view: View, limit: RateLimit): PathStep {
+function evaluateRateLimit(view: StoreView, limit: RateLimit): PathStep {
   const { requests, periodMs, burst } = resolveRateLimit(limit)
   const message = `each node has a rate limit for each client: ${requests} in ${periodMs / 1000} s, and ${burst} at once; further requests get 429`
   const { level } = routeOptionFields.rateLimit
@@ -40,7 +40,7 @@ function evaluateRateLimit(view: View, limit: RateLimit): PathStep {
   )
 }
 
-function evaluateForwardAuth(view: View, requester: Service, url: URL): PathStep {
+function evaluateForwardAuth(view: StoreView, requester: Service, url: URL): PathStep {
   if (isOutside(url)) return step(`forward auth asks ${url.origin} about each request; that server is not checked here`)
   const service = findService(view, requester, url.hostname)
   if (service === undefined)
@@ -55,7 +55,7 @@ function evaluateForwardAuth(view: View, requester: Service, url: URL): PathStep
 }
 
 /** In the order in which a proxy looks: in the asker's stack, by full name, and on the asker's networks. */
-function findService(view: View, requester: Service, name: string): Service | undefined {
+function findService(view: StoreView, requester: Service, name: string): Service | undefined {
   const all = [...view.servicesIn(namespaceOf(requester))]
   const named = (wanted: string) => all.find(({ spec }) => spec.name.toLowerCase() === wanted.toLowerCase())
   const networksOf = ({ spec }: Service): readonly string[] => (spec.task.networks?.length ? spec.task.networks : ['default'])

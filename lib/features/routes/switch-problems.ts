@@ -5,7 +5,7 @@ import { closedBecause, type ProblemOutcome, recovered } from '../../control/man
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import {
   addressesBesides,
-  clash,
+  addressesClash,
   ownedAddresses,
   pendingSwitches,
 } from '../../protocol/store/resources/service/served-addresses.js'
@@ -20,7 +20,7 @@ export function* findSwitches({ view }: ProblemContext): Generator<FoundProblem>
     const pending = pendingSwitches(view, service)
     // A held address that a successor waits for is listed with that successor.
     const unwanted = ownedAddresses(view, service).filter(
-      (own) => own.state === 'held' && !addressesBesides(view, id).some((other) => clash(own, other)),
+      (own) => own.state === 'held' && !addressesBesides(view, id).some((other) => addressesClash(own, other)),
     )
     const detail = joinNonEmpty(
       ...pending.map(

@@ -5,7 +5,7 @@ import { nodeLevelOf } from '../../model/level.js'
 import { dialLevel, dialRemedy } from '../../model/nodes/dials.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import type { Node } from '../../model/nodes/node.js'
-import { isLagging, type Load, overloadRemedy } from '../../model/nodes/overload.js'
+import { isLagging, type LoadSignals, overloadRemedy } from '../../model/nodes/overload.js'
 import type { TaskPort } from '../../model/traffic/port.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
 
@@ -13,7 +13,7 @@ export interface TunnelDeps {
   readonly proxies: Pick<NodeProxies, 'call'>
   /** True if a dial of the node has failed. */
   isUndiallable(node: string): boolean
-  load(node: string): Load | undefined
+  load(node: string): LoadSignals | undefined
 }
 
 /** On each side. Every pair costs a tunnel, so the nodes that cannot be dialled come first. */

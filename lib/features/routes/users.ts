@@ -1,7 +1,7 @@
 /** Evaluates the secrets that routes name for basic auth. */
 import { readUsers } from '../../model/traffic/htpasswd.js'
 import type { Route } from '../../model/traffic/http-route.js'
-import { invalid } from '../../model/validate.js'
+import { invalidSpecError } from '../../model/validate.js'
 import type { CertificateDeps } from './certificates.js'
 
 /** A missing secret is refused when the spec is stored. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
@@ -12,6 +12,7 @@ export function rejectBadUsers({ view, open }: CertificateDeps, routes: readonly
     if (secret === undefined || checked.has(secret.id)) continue
     checked.add(secret.id)
     const { fault } = readUsers(new TextDecoder().decode(open(secret.id)))
-    if (fault !== undefined) throw invalid(`routes[${index}].basicAuth.secret`, `in secret ${secret.name}, ${fault}`, secret.name)
+    if (fault !== undefined)
+      throw invalidSpecError(`routes[${index}].basicAuth.secret`, `in secret ${secret.name}, ${fault}`, secret.name)
   }
 }

@@ -11,11 +11,12 @@ import type { Service } from '../../model/spec/service.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import type { Task } from '../../model/tasks/task.js'
 import { taskId } from '../../model/tasks/task.js'
-import { defaultNamespace, sees, type Visibility } from '../../model/tenants/namespace.js'
+import { canSee, defaultNamespace, type Visibility } from '../../model/tenants/namespace.js'
 import { RouteIndex, routeKey } from '../../model/traffic/http-route.js'
 import type { ResolvedPort, TaskPort } from '../../model/traffic/port.js'
 import type { UrlTarget } from '../../model/traffic/url-target.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
+import { type NamespaceView, namespaceView } from '../../protocol/store/namespace-view.js'
 import { allRoutes, type OwnedRoute } from '../../protocol/store/resources/service/http-routes.js'
 import {
   type ServedRoute,
@@ -23,8 +24,7 @@ import {
   servedRoutes,
   servedSpecOf,
 } from '../../protocol/store/resources/service/served-routes.js'
-import type { View } from '../../protocol/store/view.js'
-import { type NamespaceView, within } from '../../protocol/store/within.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { type CertificateDeps, certificateFault, validityOf } from './certificates.js'
 import { evaluateName, isAt } from './name-step.js'
 import { optionSteps } from './option-steps.js'
@@ -56,7 +56,7 @@ function found(step: PathStep['step'], state: PathStep['state'], what: string | 
 export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: readonly string[]): Promise<readonly PathStep[]> {
   const { view, proxies, visibility } = deps
   const served = servedRoutes(view)
-  const [seen, routes] = [within(view, visibility), served.filter(({ service }) => sees(visibility, service))]
+  const [seen, routes] = [namespaceView(view, visibility), served.filter(({ service }) => canSee(visibility, service))]
   const { scheme, host, port, path } = target
   // A certificate serves all routes of its host, whichever namespace has it.
   const [index, fullIndex] = [new RouteIndex(routes), new RouteIndex(served)]
@@ -123,24 +123,24 @@ export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: read
 function pendingRoute({ view, visibility }: WalkDeps, { host, path }: UrlTarget): string | undefined {
   const waits = (route: OwnedRoute): boolean =>
     route.service.served?.waiting?.some(({ address }) => address === routeKey(route)) === true
-  const routes = allRoutes(view).filter(({ service }) => sees(visibility, service))
+  const routes = allRoutes(view).filter(({ service }) => canSee(visibility, service))
   const next = new RouteIndex([...routes.filter(waits), ...routes]).find(host, path)
   return next && waits(next) ? `service ${next.service.spec.name} takes ${routeKey(next)} once it is ready` : undefined
 }
 
-function portsOf(view: View, service: Service): readonly ResolvedPort[] {
+function portsOf(view: StoreView, service: Service): readonly ResolvedPort[] {
   return servedSpecOf(view, service).ports
 }
 
 /** The service that `web` or `web.stack` names within the cluster. */
-function namedBackend(view: View, seen: NamespaceView, { host, port }: UrlTarget): Backend | undefined {
+function namedBackend(view: StoreView, seen: NamespaceView, { host, port }: UrlTarget): Backend | undefined {
   const service = seen.serviceByName(host.split('.').reverse().join('_'))
   if (service === undefined) return undefined
   const declared = !isContainer(service.spec.task) ? portsOf(view, service).filter(({ protocol }) => protocol === 'tcp') : []
   return { service, port: declared.find(({ target }) => target === port) ?? declared[0] ?? { protocol: 'tcp', target: port } }
 }
 
-function publishedBackend(view: View, seen: NamespaceView, number: number): (Backend & { port: ResolvedPort }) | undefined {
+function publishedBackend(view: StoreView, seen: NamespaceView, number: number): (Backend & { port: ResolvedPort }) | undefined {
   for (const service of seen.services()) {
     const port = portsOf(view, service).find(({ published, protocol }) => published === number && protocol === 'tcp')
     if (port !== undefined) return { service, port }
@@ -177,7 +177,7 @@ function evaluateCertificate(
   const source = routes.find((route) => servedPemOf(view, route, open) !== undefined)
   const pem = source && servedPemOf(view, source, open)
   // Any client sees the certificate, but the errors of another namespace's orders are private.
-  const failure = acmeFailure(routes.find(({ tls, service }) => tls === 'acme' && sees(visibility, service))?.host ?? host)
+  const failure = acmeFailure(routes.find(({ tls, service }) => tls === 'acme' && canSee(visibility, service))?.host ?? host)
   const isInterim = source?.service.served?.certificates?.some((each) => each.host === source.host)
   if (pem === undefined)
     return found('certificate', 'broken', `${host} has no certificate yet: ${failure ?? 'it is being ordered'}`)

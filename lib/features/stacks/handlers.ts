@@ -8,7 +8,7 @@ import type { CallContext, Handlers } from '../../control/manager/api/handlers.j
 import { idFrom } from '../../control/manager/api/object-id.js'
 import { forecastOf } from '../../control/manager/api/present/end-state.js'
 import { type CommandWriter, callerName } from '../../control/manager/api/writer.js'
-import { clipped } from '../../model/event.js'
+import { truncateEventText } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
 import { isScheduled, migrationStepsLevel } from '../../model/spec/migration.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
@@ -35,8 +35,8 @@ import { servicesOfStack } from '../../protocol/store/resources/release/capture.
 import { rejectOutdated } from '../../protocol/store/resources/release/fence-ops.js'
 import { changedMeanwhile } from '../../protocol/store/resources/release/ops.js'
 import { unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
-import type { OfStack } from '../../protocol/store/resources/release/rows.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { evaluateExistingServices, evaluateRelease, finalReleaseResult, haveSucceeded } from './release-result.js'
 
 /** How often a deploy that waits for another checks again. Most deploys write for less than a second. */
@@ -62,13 +62,13 @@ export function releaseHandlers(
     const message = `the history of a stack needs feature level ${releasesLevel}, and the cluster is at level ${level}; see skein level show`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
-  const numberOf = (of: OfStack, id: string) =>
+  const numberOf = (of: StackIdentity, id: string) =>
     view()
       .releasesOf(of)
       .find((each) => each.id === id)?.number
   /** Waits while another deploy of the stack writes. */
   const awaitTurn = async (
-    deploy: OfStack & { readonly id: string; readonly since?: number },
+    deploy: StackIdentity & { readonly id: string; readonly since?: number },
     context: CallContext,
   ): Promise<void> => {
     const { id, since = 0 } = deploy
@@ -156,7 +156,7 @@ export function releaseHandlers(
     'releases.report': async ({ stack, outcome, reason = '', code, ...params }, context) => {
       const report = { ...stackIn(stack, context), ...params }
       const ofError = code !== undefined && levelOf(view().cluster) >= releaseResultsLevel && { code }
-      const verdict = outcome && { verdict: { outcome, reason: clipped(reason), ...ofError } }
+      const verdict = outcome && { verdict: { outcome, reason: truncateEventText(reason), ...ofError } }
       if (report.place !== undefined) await awaitTurn(report, context)
       await submit([{ op: 'release.report', ...report, ...verdict }], context)
       return report.place === undefined ? null : (numberOf(report, report.id) ?? null)
@@ -175,7 +175,7 @@ export function releaseHandlers(
  * To follow a write of a service. A rollback to a successful release does not run pre-deploy commands again. It does rerun jobs,
  * unless they opt out, but their failure must not keep the services from being restored.
  */
-export function restorationOps(view: View, namespace: string, id: string, spec: ServiceSpec): readonly Op[] {
+export function restorationOps(view: StoreView, namespace: string, id: string, spec: ServiceSpec): readonly Op[] {
   const stack = spec.labels?.[stackLabel]
   const level = levelOf(view.cluster)
   const concernsJobs = level >= 7 && ((spec.mode?.job ?? spec.dependsOn) !== undefined || runsOnce(spec)) && !isScheduled(spec)
@@ -196,7 +196,7 @@ export function restorationOps(view: View, namespace: string, id: string, spec: 
   return ops
 }
 
-function specsOf(view: View, release: Release): readonly ServiceSpec[] {
+function specsOf(view: StoreView, release: Release): readonly ServiceSpec[] {
   return release.services.flatMap(({ digest }) => view.releasedSpec(release, digest) ?? [])
 }
 
@@ -216,7 +216,7 @@ function targetOf(stack: string, releases: readonly Release[], to: number | unde
 }
 
 /** Shows no spec, because a viewer may not see the values of variables. */
-function presentRelease(view: View, release: Release): StackRelease {
+function presentRelease(view: StoreView, release: Release): StackRelease {
   const { stack, number, by, startedAtMs, outcome, reason, changes, rollbackTo, selection, uses } = release
   // The warnings about the files may quote the values of variables.
   const warnings = warningsOf(release).filter(({ about }) => about !== undefined)

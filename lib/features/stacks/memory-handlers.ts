@@ -9,9 +9,9 @@ import { inNamespace } from '../../model/tenants/namespace.js'
 import type { StackMemory, stackMemoryMethods } from '../../protocol/contract/data/stack-memory.js'
 import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
 import { unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
-import type { OfStack } from '../../protocol/store/resources/release/rows.js'
+import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import { anonymousPathsOf } from '../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { anonymousTemplateOf } from '../volumes/slots/choice.js'
 import { lastGoodImagesOf, rejectedImagesOf } from './rejected-images.js'
 import { finalReleaseResult } from './release-result.js'
@@ -40,7 +40,7 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps)
   }
 }
 
-function memoryOf(view: View, of: OfStack, nowMs: number): StackMemory {
+function memoryOf(view: StoreView, of: StackIdentity, nowMs: number): StackMemory {
   const [services, retained, releases] = [servicesOfStack(view, of), view.retainedServicesOf(of), view.releasesOf(of)]
   const removed = retained.flatMap((each) => each.removed ?? [])
   const last = new Map([...removed, ...services.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))

@@ -5,13 +5,13 @@ import { lastRestorable } from '../../model/stacks/release.js'
 import type { RejectedImage } from '../../model/stacks/release-run.js'
 import { type ImagePin, imageText, pinOf } from '../../model/stacks/retained-service.js'
 import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
-import type { OfStack } from '../../protocol/store/resources/release/rows.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { tagOf } from './images/known.js'
 import { evaluateRelease, haveSucceeded } from './release-result.js'
 
 /** Each release passes the list on, because a tag can outlive the history. Only the newest build of a tag matters. */
-export function rejectedImagesOf(view: View, of: OfStack, nowMs: number): readonly RejectedImage[] {
+export function rejectedImagesOf(view: StoreView, of: StackIdentity, nowMs: number): readonly RejectedImage[] {
   const releases = view.releasesOf(of)
   const last = releases.findLast(({ run }) => run !== undefined)
   const { builtImages = [], rejectedImages = [], stoppedService } = last?.run ?? {}
@@ -24,7 +24,10 @@ export function rejectedImagesOf(view: View, of: OfStack, nowMs: number): readon
   ].filter(({ image }) => !good.includes(image) && !wasPushed(view, of, image) && !works(view, of, image, nowMs))
 }
 
-export function lastGoodImagesOf(view: View, of: OfStack): readonly { readonly service: string; readonly pin: ImagePin }[] {
+export function lastGoodImagesOf(
+  view: StoreView,
+  of: StackIdentity,
+): readonly { readonly service: string; readonly pin: ImagePin }[] {
   const release = lastRestorable(view.releasesOf(of))
   return (release?.services ?? []).flatMap(({ name, digest }) => {
     const spec = view.releasedSpec(of, digest)
@@ -33,13 +36,13 @@ export function lastGoodImagesOf(view: View, of: OfStack): readonly { readonly s
   })
 }
 
-function wasPushed(view: View, { namespace }: OfStack, image: string): boolean {
+function wasPushed(view: StoreView, { namespace }: StackIdentity, image: string): boolean {
   const [name = ''] = image.split('@')
   return view.imageTag(tagName(name), namespace)?.isBuilt === false
 }
 
 /** A release can fail because of another image. Services that all run well on this one must not be downgraded. */
-function works(view: View, of: OfStack, image: string, nowMs: number): boolean {
+function works(view: StoreView, of: StackIdentity, image: string, nowMs: number): boolean {
   const users = servicesOfStack(view, of).filter(({ spec }) => tagOf(spec.task.image ?? '') === tagOf(image))
   return users.length > 0 && users.every(({ spec }) => imageText(spec.task) === image) && haveSucceeded(view, users, nowMs)
 }

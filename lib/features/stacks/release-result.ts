@@ -5,7 +5,7 @@
 
 import type { ErrorCode } from '../../base/errors.js'
 import { presentService } from '../../control/manager/api/present/present.js'
-import { clipped } from '../../model/event.js'
+import { truncateEventText } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
 import {
   isClaimed,
@@ -18,18 +18,22 @@ import { nextStep } from '../../model/stacks/release-run.js'
 import { isProven, isUnderWay } from '../../model/tasks/rollout.js'
 import { isMigration } from '../../protocol/store/resources/service/migrations.js'
 import { verdictOnReplaced } from '../../protocol/store/resources/service/version-verdict.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 export type ReleaseResult = Pick<Release, 'outcome' | 'reason' | 'code'>
 
 /** The release's outcome as of now. A failed release that is still the newest succeeds after all if its services recover. */
-export function evaluateRelease(view: View, release: Release, nowMs: number): ReleaseResult {
+export function evaluateRelease(view: StoreView, release: Release, nowMs: number): ReleaseResult {
   if (view.releasesOf(release).at(-1)?.id !== release.id) return recordedResult(release)
   return nextStep(release.run) ? { outcome: 'under-way', reason: '' } : evaluate(view, release, nowMs, 'open')
 }
 
 /** What stays on record when the next release begins. */
-export function finalReleaseResult(view: View, release: Release, nowMs: number): ReleaseResult & Pick<Release, 'isRestorable'> {
+export function finalReleaseResult(
+  view: StoreView,
+  release: Release,
+  nowMs: number,
+): ReleaseResult & Pick<Release, 'isRestorable'> {
   const evaluated = evaluate(view, release, nowMs, 'closing')
   const { code, ...result } =
     evaluated.outcome === 'under-way' ? ({ outcome: 'superseded', reason: '' } as ReleaseResult) : evaluated
@@ -40,12 +44,12 @@ export function finalReleaseResult(view: View, release: Release, nowMs: number):
 }
 
 /** The result for services that have no history, as after an upgrade. */
-export function evaluateExistingServices(view: View, services: readonly VersionRef[], nowMs: number): ReleaseResult {
+export function evaluateExistingServices(view: StoreView, services: readonly VersionRef[], nowMs: number): ReleaseResult {
   const hasFailed = services.some((each) => stateOf(view, each, nowMs, 'closing') === 'failed')
   return { outcome: hasFailed ? 'failed' : 'succeeded', reason: '' }
 }
 
-export function haveSucceeded(view: View, services: readonly VersionRef[], nowMs: number): boolean {
+export function haveSucceeded(view: StoreView, services: readonly VersionRef[], nowMs: number): boolean {
   return services.every((each) => stateOf(view, each, nowMs, 'closing') === 'succeeded')
 }
 
@@ -53,7 +57,7 @@ export function haveSucceeded(view: View, services: readonly VersionRef[], nowMs
 type Moment = 'open' | 'closing' | 'after-failure'
 type VersionRef = Pick<ReleasedService, 'id' | 'specVersion'>
 
-function evaluate(view: View, release: Release, nowMs: number, moment: Moment): ReleaseResult {
+function evaluate(view: StoreView, release: Release, nowMs: number, moment: Moment): ReleaseResult {
   const { outcome, reason, stage, selection } = release
   const services = release.services.filter(({ name }) => selection?.includes(name) ?? true)
   if (outcome === 'succeeded' || (stage !== 'written' && outcome !== 'under-way')) return recordedResult(release)
@@ -65,7 +69,11 @@ function evaluate(view: View, release: Release, nowMs: number, moment: Moment): 
   if (failed !== undefined) {
     const reason = failureReason(view, failed)
     const message = `${failed.name} has failed${others.length > 0 ? ', and others' : ''}`
-    return { outcome: 'failed', reason: clipped(reason ? `${message}: ${reason}` : message), code: codeOfFailure(view, failed) }
+    return {
+      outcome: 'failed',
+      reason: truncateEventText(reason ? `${message}: ${reason}` : message),
+      code: codeOfFailure(view, failed),
+    }
   }
   return { outcome: states.includes('superseded') ? 'superseded' : 'under-way', reason: '' }
 }
@@ -75,7 +83,7 @@ function recordedResult({ outcome, reason, code }: Release): ReleaseResult {
 }
 
 /** True for a rollback that has brought back all services except for jobs and migrations, whose reruns often fail. */
-function hasRestoredServices(view: View, { rollbackTo, stage, services }: Release, nowMs: number): boolean {
+function hasRestoredServices(view: StoreView, { rollbackTo, stage, services }: Release, nowMs: number): boolean {
   const isRestored = (each: VersionRef): boolean => {
     const service = view.service(each.id)
     const isRerun = service !== undefined && (service.spec.mode?.job !== undefined || isMigration(view, service))
@@ -85,14 +93,14 @@ function hasRestoredServices(view: View, { rollbackTo, stage, services }: Releas
 }
 
 /** The code with which a wait for the service rejects. */
-function codeOfFailure(view: View, { id, specVersion }: VersionRef): ErrorCode {
+function codeOfFailure(view: StoreView, { id, specVersion }: VersionRef): ErrorCode {
   const { rollout } = view.service(id) ?? {}
   if (rollout !== undefined && rollout.specVersion > specVersion) return 'ERR_SKEIN_ROLLED_BACK'
   return rollout?.phase === 'paused' ? 'ERR_SKEIN_UPDATE_PAUSED' : 'ERR_SKEIN_TASKS_EXHAUSTED'
 }
 
 /** Undefined once a later rollout has replaced the record of the failure. */
-function failureReason(view: View, { id, specVersion }: VersionRef): string | undefined {
+function failureReason(view: StoreView, { id, specVersion }: VersionRef): string | undefined {
   const service = view.service(id)
   if (service === undefined) return undefined
   const { rollout, why } = presentService(view, service)
@@ -100,7 +108,7 @@ function failureReason(view: View, { id, specVersion }: VersionRef): string | un
   return rollout.rollback?.from === specVersion ? rollout.reason : undefined
 }
 
-function stateOf(view: View, { id, specVersion }: VersionRef, nowMs: number, moment: Moment): ReleaseOutcome {
+function stateOf(view: StoreView, { id, specVersion }: VersionRef, nowMs: number, moment: Moment): ReleaseOutcome {
   const service = view.service(id)
   if (service === undefined) return 'superseded'
   if ((service.rollout?.specVersion ?? 0) > specVersion) {

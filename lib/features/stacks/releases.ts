@@ -6,24 +6,25 @@ import type { Workflow } from '../../control/client/workflow.js'
 import { submissionLevel } from '../../model/stacks/release-run.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf } from '../../protocol/contract/call-options.js'
-import type { Params } from '../../protocol/contract/control.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 
 export function releasesOver({ call }: ClientCalls) {
   return {
     history: (stack: string, o?: Call) => call('stacks.history', { stack }, o),
-    target: (params: Params<'releases.target'>, o: Call) => call('releases.target', params, o, { name: 'stacks.rollback' }),
+    target: (params: MethodParams<'releases.target'>, o: Call) => call('releases.target', params, o, { name: 'stacks.rollback' }),
     enter: (o: Call) => call('releases.enter', {}, o, { name: 'stacks.deploy' }),
-    leave: (params: Params<'releases.leave'>, o: Call) => call('releases.leave', params, o, { name: 'stacks.deploy' }),
-    begin: (params: Params<'releases.begin'>, o: Call) => call('releases.begin', params, o, { name: 'stacks.deploy' }),
-    report: (params: Params<'releases.report'>, o: Call) => call('releases.report', params, o),
-    announce: (params: Params<'releases.announce'>, o: Call) => call('releases.announce', params, o, { name: 'stacks.deploy' }),
-    stage: (params: Params<'releases.stage'>, o: Call) => call('releases.stage', params, o, { name: 'stacks.deploy' }),
-    submit: (params: Params<'releases.submit'>, o: Call) => call('releases.submit', params, o, { name: 'stacks.deploy' }),
-    warn: (params: Params<'releases.warn'>, o: Call) => call('releases.warn', params, o),
-    cancel: (params: Params<'releases.cancel'>, o: Call) => call('releases.cancel', params, o),
-    read: (params: Params<'releases.read'>, o: Call) => call('releases.read', params, o, { name: 'stacks.follow' }),
-    recall: (params: Params<'releases.recall'>, o: Call) => call('releases.recall', params, o),
-    down: (params: Params<'stacks.down'>, o: Call) => call('stacks.down', params, o, { name: 'stacks.remove' }),
+    leave: (params: MethodParams<'releases.leave'>, o: Call) => call('releases.leave', params, o, { name: 'stacks.deploy' }),
+    begin: (params: MethodParams<'releases.begin'>, o: Call) => call('releases.begin', params, o, { name: 'stacks.deploy' }),
+    report: (params: MethodParams<'releases.report'>, o: Call) => call('releases.report', params, o),
+    announce: (params: MethodParams<'releases.announce'>, o: Call) =>
+      call('releases.announce', params, o, { name: 'stacks.deploy' }),
+    stage: (params: MethodParams<'releases.stage'>, o: Call) => call('releases.stage', params, o, { name: 'stacks.deploy' }),
+    submit: (params: MethodParams<'releases.submit'>, o: Call) => call('releases.submit', params, o, { name: 'stacks.deploy' }),
+    warn: (params: MethodParams<'releases.warn'>, o: Call) => call('releases.warn', params, o),
+    cancel: (params: MethodParams<'releases.cancel'>, o: Call) => call('releases.cancel', params, o),
+    read: (params: MethodParams<'releases.read'>, o: Call) => call('releases.read', params, o, { name: 'stacks.follow' }),
+    recall: (params: MethodParams<'releases.recall'>, o: Call) => call('releases.recall', params, o),
+    down: (params: MethodParams<'stacks.down'>, o: Call) => call('stacks.down', params, o, { name: 'stacks.remove' }),
     forget: (stack: string, o: Call) => call('releases.forget', { stack }, o),
   }
 }

@@ -8,12 +8,12 @@ import type { Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { isAllowed, type SettingGroup } from '../../model/tenants/tenant.js'
-import type { HostSurvey, surveyMethods } from '../../protocol/contract/stack-survey.js'
+import type { StackHostSurvey, surveyMethods } from '../../protocol/contract/stack-survey.js'
 import { membersOf, stackNodeOf, stacksMayMove } from '../../protocol/store/resources/stack/queries.js'
 import { mayHaveImageData } from '../../protocol/store/resources/volume/image-data.js'
 import { lastRunOf, slotsInUse, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import { slotVolumesOf } from '../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof typeof surveyMethods> {
   return {
@@ -30,7 +30,7 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
       const of = { stack: request.stack, ...inNamespace(namespace) }
       const stackNode =
         stacksMayMove(store.view()) && membersOf(store.view(), of).length > 0 ? stackNodeOf(store.view(), of) : undefined
-      const items = Array.from(store.view().nodes(), ({ id, name }): HostSurvey => {
+      const items = Array.from(store.view().nodes(), ({ id, name }): StackHostSurvey => {
         const host = hosts.find(({ node }) => node.id === id)?.response
         const found = inspections.find(({ node }) => node.id === id)?.response
         return {
@@ -47,7 +47,7 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
   }
 }
 
-function lastRunsOf(view: View, namespace: string, stack: string) {
+function lastRunsOf(view: StoreView, namespace: string, stack: string) {
   return [...view.services()]
     .filter((service) => namespaceOf(service) === namespace && service.spec.labels?.[stackLabel] === stack)
     .map((service) => ({
@@ -58,7 +58,7 @@ function lastRunsOf(view: View, namespace: string, stack: string) {
 }
 
 /** The data of a stopped service may have moved since its last run. */
-function nodesOf(view: View, service: Service): readonly (string | undefined)[] {
+function nodesOf(view: StoreView, service: Service): readonly (string | undefined)[] {
   const owners = service.stopped ? slotVolumesOf(view, service).map(({ name }) => volumeOwnerOf(view, name)?.node) : []
   return owners.length > 0 ? owners : slotsInUse(view, service).map((slot) => lastRunOf(view, service.id, slot)?.node)
 }

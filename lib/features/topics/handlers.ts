@@ -15,10 +15,10 @@ import {
   type TopicPage,
   tenantsBacklogBytesMax,
 } from '../../model/apps/topic.js'
-import { Backlog, backlogBytesOf } from '../../model/apps/topic-backlog.js'
+import { backlogBytesOf, MessageBacklog } from '../../model/apps/topic-backlog.js'
 import { defaultNamespace, type NamespaceRef, namespaceRemoved } from '../../model/tenants/namespace.js'
 import type { topicMethods } from '../../protocol/contract/apps/topics.js'
-import type { Params } from '../../protocol/contract/control.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 import { levelReached } from '../../protocol/store/level-reached.js'
 import { findNamespace } from '../../protocol/store/resources/namespace/queries.js'
 import { quotaOf } from '../../protocol/store/resources/namespace/quotas.js'
@@ -90,7 +90,7 @@ export class TopicRelays implements Backlogs<RelayLabel, RelayedMessage> {
     return all.map(({ relay, ...owner }) => ({ label: { term: relay.term, ...owner }, backlog: relay.recent }))
   }
 
-  send(namespace: string, params: Params<'topics.send'>): null {
+  send(namespace: string, params: MethodParams<'topics.send'>): null {
     if (namespace === defaultNamespace) return this.#default().send(params)
     const view = this.#deps.store.view()
     const { relay } = this.#of(namespace)
@@ -104,7 +104,7 @@ export class TopicRelays implements Backlogs<RelayLabel, RelayedMessage> {
     return null
   }
 
-  async poll(name: string, params: Params<'topics.poll'>, signal: AbortSignal | undefined): Promise<TopicPage> {
+  async poll(name: string, params: MethodParams<'topics.poll'>, signal: AbortSignal | undefined): Promise<TopicPage> {
     if (name === defaultNamespace) return await this.#default().poll(params, signal)
     const { namespace, relay } = this.#of(name)
     const page = await relay.poll(params, signal)
@@ -163,17 +163,17 @@ export class TopicRelays implements Backlogs<RelayLabel, RelayedMessage> {
 class TopicRelay {
   readonly #clock: Clock
   readonly term: number
-  readonly recent: Backlog<RelayedMessage>
+  readonly recent: MessageBacklog<RelayedMessage>
   /** The function that wakes each waiting poll, with the poll's topics. */
   readonly #waiting = new Map<() => void, ReadonlySet<string>>()
 
-  constructor(clock: Clock, term: number, recent = new Backlog<RelayedMessage>()) {
+  constructor(clock: Clock, term: number, recent = new MessageBacklog<RelayedMessage>()) {
     this.#clock = clock
     this.term = term
     this.recent = recent
   }
 
-  send({ sender, messages }: Params<'topics.send'>): null {
+  send({ sender, messages }: MethodParams<'topics.send'>): null {
     // A message that does not decode would end the loop of every subscriber.
     if (messages.some(({ data }) => scanMessagePack(data) !== undefined))
       throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'topics.send: a message does not decode', { path: 'messages' })
@@ -184,7 +184,7 @@ class TopicRelay {
     return null
   }
 
-  async poll({ topics, after, wait }: Params<'topics.poll'>, signal: AbortSignal | undefined): Promise<TopicPage> {
+  async poll({ topics, after, wait }: MethodParams<'topics.poll'>, signal: AbortSignal | undefined): Promise<TopicPage> {
     const wanted = new Set(topics)
     if (after !== undefined && after.term !== this.term) return { ...this.#page(wanted, 0), hasGap: true }
     const page = this.#page(wanted, after?.index ?? this.recent.newest)

@@ -8,12 +8,12 @@ import { pause } from '../../base/pause.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { type BacklogPage, fromPages, type LabelledBacklog, toPages } from '../../model/apps/backlog-pages.js'
 import { handoverLevel } from '../../model/apps/topic.js'
-import type { Sized } from '../../model/apps/topic-backlog.js'
+import type { BacklogItem } from '../../model/apps/topic-backlog.js'
 import { levelOf } from '../../model/level.js'
-import type { Params } from '../../protocol/contract/control.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 
 /** What a leader keeps in memory for its subscribers. */
-export interface Backlogs<Label = unknown, Item extends Sized = Sized> {
+export interface Backlogs<Label = unknown, Item extends BacklogItem = BacklogItem> {
   /** Called once, with nothing if there was no handover. */
   inherit(backlogs: readonly LabelledBacklog<Label, Item>[]): void
   /** Empty if nobody has subscribed. */
@@ -83,7 +83,7 @@ export class BacklogHandover<State extends Backlogs> {
   }
 
   /** Serves only the very next term. After any other, a third leader may have relayed messages. */
-  async page({ term, version, page }: Params<HandoverMethod>): Promise<BacklogPage | null> {
+  async page({ term, version, page }: MethodParams<HandoverMethod>): Promise<BacklogPage | null> {
     const [{ store }, own] = [this.#deps, this.#terms.get(term - 1)]
     if (own === undefined) return null
     await own.inherited

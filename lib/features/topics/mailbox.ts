@@ -2,7 +2,7 @@ import { deferred } from '../../base/async/deferred.js'
 import { notifyListener } from '../../base/user-code.js'
 import { decode } from '../../base/wire/codec.js'
 import { messageBytesMax, type RelayedMessage, type TopicPosition } from '../../model/apps/topic.js'
-import { Backlog } from '../../model/apps/topic-backlog.js'
+import { MessageBacklog } from '../../model/apps/topic-backlog.js'
 import type { SubscribeOptions, Subscription } from '../../protocol/contract/apps/topics.js'
 
 /** Queued where messages may be missing. */
@@ -12,7 +12,7 @@ const gap = { data: new Uint8Array() }
 export class Mailbox implements Subscription {
   readonly #options: SubscribeOptions
   readonly #onClose: () => void
-  readonly #unread = new Backlog<{ readonly data: Uint8Array }>()
+  readonly #unread = new MessageBacklog<{ readonly data: Uint8Array }>()
   readonly #ready = deferred()
   readonly #abort = (): void => this.close()
   #arrival = deferred()

@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
 import { backlogMax, isLarge, largeMessages, type SentMessage } from '../../model/apps/topic.js'
-import { Backlog } from '../../model/apps/topic-backlog.js'
+import { MessageBacklog } from '../../model/apps/topic-backlog.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 
@@ -22,7 +22,7 @@ export class TopicSender {
   readonly #clock: Clock
   readonly #subscribed: () => Promise<unknown>
   readonly #id = nanoid()
-  readonly #unsent = new Backlog<Unsent>()
+  readonly #unsent = new MessageBacklog<Unsent>()
   /** Contains this sender while it sends. */
   readonly #busy: Set<object>
 

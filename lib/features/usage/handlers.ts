@@ -11,13 +11,13 @@ import { isNodeAway } from '../../control/orchestrator/index.js'
 import type { Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { taskId } from '../../model/tasks/task.js'
-import { addRows, addTraffic, known, noTraffic, type Traffic, type UsageRow } from '../../model/tasks/usage.js'
+import { addRows, addTraffic, definedFields, noTraffic, type TrafficSample, type UsageRow } from '../../model/tasks/usage.js'
 import { inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import type { NodeUsage, ServiceUsage, TaskUsage, usageMethods } from '../../protocol/contract/insight/usage.js'
 import { readTaskUsageRows, type TaskUsageRow } from '../../protocol/contract/peers/usage-rows.js'
 import { findNode, findService } from '../../protocol/store/index.js'
+import { namespaceView } from '../../protocol/store/namespace-view.js'
 import { managersOf, taskName } from '../../protocol/store/queries.js'
-import { within } from '../../protocol/store/within.js'
 import { stepMs } from './hour.js'
 import { hostUsageOf, isProxied, liveUsageOf, ownerOf, roundStats, trafficMetricsOf } from './metrics.js'
 import type { HourEntry, UsageWatch } from './usage-watch.js'
@@ -60,10 +60,13 @@ function servicesOf({ store, usage }: Deps, context: CallContext): readonly Serv
       ...inNamespace(service.namespace),
       tasks,
       ...liveUsageOf(sums, isKnown ? sums.traffic : undefined),
-      ...known({ metric: sums.metric?.tasks ? sums.metric.total / sums.metric.tasks : undefined, metricFault: sums.metricFault }),
+      ...definedFields({
+        metric: sums.metric?.tasks ? sums.metric.total / sums.metric.tasks : undefined,
+        metricFault: sums.metricFault,
+      }),
     })
   }
-  return [...within(view, context).services()].map(present).sort(byName)
+  return [...namespaceView(view, context).services()].map(present).sort(byName)
 }
 
 /** A key of one namespace learns nothing of what the others use. */
@@ -87,7 +90,7 @@ function nodesOf(deps: Deps, { principal }: CallContext): readonly NodeUsage[] {
 
 async function tasksOf(deps: Deps, filter: { service?: string; node?: string }, context: CallContext) {
   const view = deps.store.view()
-  const seen = within(view, context)
+  const seen = namespaceView(view, context)
   const node = filter.node === undefined ? undefined : findNode(view, filter.node).id
   const service = filter.service === undefined ? undefined : findService(seen, filter.service).id
   const among = service !== undefined ? seen.tasksOfService(service) : node !== undefined ? seen.tasksOfNode(node) : seen.tasks()
@@ -106,7 +109,7 @@ async function tasksOf(deps: Deps, filter: { service?: string; node?: string }, 
     return { names: { ...names, nodeName: view.node(on)?.name ?? on }, isCounted: record && isProxied(view, record) }
   })
   const responses = await queryNodes(deps, new Set(tasks.map((task) => task.service)), items)
-  const [own, traffic] = [new Map<string, TaskUsageRow>(), new Map<string, Traffic>()]
+  const [own, traffic] = [new Map<string, TaskUsageRow>(), new Map<string, TrafficSample>()]
   for (const [from, rows] of responses) {
     if (rows === undefined) unreported.push(from)
     for (const row of rows ?? []) {
@@ -117,7 +120,7 @@ async function tasksOf(deps: Deps, filter: { service?: string; node?: string }, 
   const present = ({ names, isCounted }: (typeof items)[number]): TaskUsage => {
     const { cpus, memoryBytes, metric, metricFault } = own.get(`${names.node} ${names.id}`) ?? {}
     const passed = traffic.get(names.id) ?? (isCounted && unreported.length === 0 ? noTraffic : undefined)
-    return roundStats({ ...names, ...known({ cpus, memoryBytes, metric, metricFault }), ...trafficMetricsOf(passed) })
+    return roundStats({ ...names, ...definedFields({ cpus, memoryBytes, metric, metricFault }), ...trafficMetricsOf(passed) })
   }
   return {
     items: items.map(present).sort(byTaskName),
@@ -167,7 +170,7 @@ async function historyOf(deps: Deps, of: { service?: string; stack?: string; nod
 }
 
 function subjectOf({ store }: Deps, of: { service?: string; stack?: string; node?: string }, context: CallContext) {
-  const [seen, { stack }] = [within(store.view(), context), of]
+  const [seen, { stack }] = [namespaceView(store.view(), context), of]
   if (of.service !== undefined) return { services: [findService(seen, of.service).id] }
   if (of.node !== undefined) {
     if (context.principal.key?.namespace === undefined) return { services: [], node: findNode(store.view(), of.node).id }

@@ -1,6 +1,6 @@
 /** The last hour of metrics, in memory of a fixed size for each service or node. Pure. */
 
-import { addKnown, known } from '../../model/tasks/usage.js'
+import { addKnown, definedFields } from '../../model/tasks/usage.js'
 import type { UsagePoint } from '../../protocol/contract/insight/usage.js'
 
 export type StepMetrics = Omit<UsagePoint, 'at'>
@@ -69,7 +69,7 @@ export function sumMetrics(all: readonly StepMetrics[]): StepMetrics {
   // A request may end in a later step than it arrived in, and must still count.
   const weightOf = ({ requestsPerSecond }: StepMetrics): number => requestsPerSecond || 1_000 / stepMs
   const weight = timed.reduce((total, each) => total + weightOf(each), 0)
-  return known({
+  return definedFields({
     cpus: sum('cpus'),
     memoryBytes: sum('memoryBytes'),
     requestsPerSecond: sum('requestsPerSecond'),

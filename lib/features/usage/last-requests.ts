@@ -1,7 +1,7 @@
 /** Follows how the last requests of a service ended, so that silence is not taken for success. Pure. */
 
 import type { LastRequests } from '../../control/manager/problem-context.js'
-import type { Traffic } from '../../model/tasks/usage.js'
+import type { TrafficSample } from '../../model/tasks/usage.js'
 
 /** This many successes in a row end a series of failures. One could be a redirect, or a file that the failing code does not serve. */
 export const servedMin = 3
@@ -12,7 +12,12 @@ const reportSeconds = 2
 const none: LastRequests = { failed: 0, served: 0, servedSince: 0, isMixed: false, atMs: 0 }
 
 /** Adds traffic that has lasted `seconds`. */
-export function withTraffic(before: LastRequests | undefined, traffic: Traffic, seconds: number, wallMs: number): LastRequests {
+export function withTraffic(
+  before: LastRequests | undefined,
+  traffic: TrafficSample,
+  seconds: number,
+  wallMs: number,
+): LastRequests {
   const [was, failed] = [before ?? none, traffic.errorsPerSecond * seconds]
   const served = (traffic.servedPerSecond ?? estimateServed(traffic)) * seconds
   if (failed === 0) return served === 0 ? was : { ...was, servedSince: was.servedSince + served, atMs: wallMs }
@@ -27,7 +32,7 @@ export function withTraffic(before: LastRequests | undefined, traffic: Traffic, 
 }
 
 /** For a proxy of an earlier release. Requests count on arrival, so a request that hangs must not pass for a success. */
-function estimateServed({ requestsPerSecond, errorsPerSecond, inFlight, latencies }: Traffic): number {
+function estimateServed({ requestsPerSecond, errorsPerSecond, inFlight, latencies }: TrafficSample): number {
   const ended = latencies.reduce((sum, count, at) => sum + (at % 2) * count, 0)
   if (ended > 0 && errorsPerSecond === 0) return ended / reportSeconds
   if (inFlight === 0) return Math.max(0, requestsPerSecond - errorsPerSecond)

@@ -2,20 +2,20 @@
 
 import type { Node } from '../../model/nodes/node.js'
 import type { Service } from '../../model/spec/service.js'
-import { known, meanLatencyOf, p95Of, type Traffic, totalOf, type UsageRow } from '../../model/tasks/usage.js'
+import { definedFields, meanLatencyOf, p95Of, type TrafficSample, totalOf, type UsageRow } from '../../model/tasks/usage.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
 import type { HostUsage, LiveUsage, UsageFigures } from '../../protocol/contract/insight/usage.js'
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
-export function trafficMetricsOf(traffic: Traffic | undefined): UsageFigures {
+export function trafficMetricsOf(traffic: TrafficSample | undefined): UsageFigures {
   if (traffic === undefined) return {}
   const { requestsPerSecond, errorsPerSecond } = traffic
-  return known({ requestsPerSecond, errorsPerSecond, latencyMs: meanLatencyOf(traffic), latencyP95Ms: p95Of(traffic) })
+  return definedFields({ requestsPerSecond, errorsPerSecond, latencyMs: meanLatencyOf(traffic), latencyP95Ms: p95Of(traffic) })
 }
 
-export function liveUsageOf(row: UsageRow, traffic: Traffic | undefined): LiveUsage {
-  return known({
+export function liveUsageOf(row: UsageRow, traffic: TrafficSample | undefined): LiveUsage {
+  return definedFields({
     cpus: totalOf(row, 'cpus'),
     memoryBytes: totalOf(row, 'memoryBytes'),
     ...trafficMetricsOf(traffic),
@@ -31,7 +31,7 @@ export function hostUsageOf({ description }: Node, load: NodeLoad | undefined): 
 }
 
 /** Whether the service has a port that clients reach through proxies. For other services, no requests does not mean 0 requests. */
-export function isProxied(view: View, { id, specVersion }: Service): boolean {
+export function isProxied(view: StoreView, { id, specVersion }: Service): boolean {
   return view.spec(id, specVersion)?.ports?.some(({ mode }) => mode === 'ingress') ?? false
 }
 
@@ -43,6 +43,6 @@ export function roundStats<T extends object>(metrics: T): T {
 }
 
 /** Identifies a namespace in past usage. A later namespace of the same name must not see that usage. */
-export function ownerOf(view: View, namespace: string = defaultNamespace): string {
+export function ownerOf(view: StoreView, namespace: string = defaultNamespace): string {
   return namespace === defaultNamespace ? namespace : (view.namespace(namespace)?.id ?? '')
 }

@@ -1,7 +1,7 @@
 /** Counts the restarts of each service since this manager started. Pure. */
 import type { TaskState } from '../../model/tasks/task.js'
-import type { View } from '../../protocol/store/view.js'
-import type { Change } from '../../protocol/store/watch/changes.js'
+import type { StoreView } from '../../protocol/store/view.js'
+import type { RecordChange } from '../../protocol/store/watch/changes.js'
 
 /** A task that was stopped, by an update, a drain or a smaller count, is `shutdown`. */
 const ownEnds: ReadonlySet<TaskState> = new Set(['complete', 'failed', 'rejected'])
@@ -10,7 +10,7 @@ export class RestartCounter {
   readonly #counts = new Map<string, number>()
 
   /** A restart is a new task that follows a task of the same version which has ended by itself. */
-  apply(view: View, changes: readonly Change[]): void {
+  apply(view: StoreView, changes: readonly RecordChange[]): void {
     for (const change of changes) {
       if (change.kind === 'service' && change.type === 'removed') this.#counts.delete(change.was.id)
       if (change.kind !== 'task' || change.type !== 'set' || change.was !== undefined || change.object.generation === 1) continue

@@ -1,6 +1,6 @@
 /** The latest usage rows of all nodes, and what they have added up to since the last step of the hour. Pure. */
 
-import { addKnown, addTraffic, noTraffic, type Traffic, totalOf, type UsageRow } from '../../model/tasks/usage.js'
+import { addKnown, addTraffic, noTraffic, type TrafficSample, totalOf, type UsageRow } from '../../model/tasks/usage.js'
 import type { MeterRow } from '../../protocol/contract/peers/usage-rows.js'
 
 export interface FreshRow {
@@ -12,7 +12,7 @@ export interface FreshRow {
 /** Metrics multiplied by the milliseconds for which they held. */
 export interface UsageIntegral {
   cpus?: number | undefined
-  traffic?: Traffic
+  traffic?: TrafficSample
 }
 
 export interface UsageIntegrals {
@@ -21,7 +21,7 @@ export interface UsageIntegrals {
 }
 
 /** Receives each stretch of a node's traffic once. */
-type TrafficListener = (service: string, traffic: Traffic, durationMs: number) => void
+type TrafficListener = (service: string, traffic: TrafficSample, durationMs: number) => void
 
 interface TrackedRow extends FreshRow {
   /** The integrals include the row up to this time. */
@@ -82,7 +82,7 @@ export class UsageTable {
   }
 
   /** A service's traffic since the integrals were last taken. */
-  trafficSoFar(service: string, nowMs: number): Traffic {
+  trafficSoFar(service: string, nowMs: number): TrafficSample {
     for (const tracked of this.#rows.get(service)?.values() ?? []) this.#integrate(tracked, nowMs)
     return this.#integrals.services.get(service)?.traffic ?? noTraffic
   }

@@ -3,10 +3,19 @@ import type { Clock } from '../../base/clock.js'
 import type { LastRequests } from '../../control/manager/problem-context.js'
 import type { Node } from '../../model/nodes/node.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
-import { addKnown, addRows, addTraffic, known, noTraffic, totalOf, type UsageOf, type UsageRow } from '../../model/tasks/usage.js'
+import {
+  addKnown,
+  addRows,
+  addTraffic,
+  definedFields,
+  noTraffic,
+  totalOf,
+  type UsageOf,
+  type UsageRow,
+} from '../../model/tasks/usage.js'
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
 import type { MeterRow, ObservedRows, UsageCaller, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { SeriesTable, type StepMetrics, stepMs, stepsRetained, sumMetrics, TimeSeries } from './hour.js'
 import { withTraffic } from './last-requests.js'
 import { hostUsageOf, isProxied, ownerOf, roundStats, trafficMetricsOf } from './metrics.js'
@@ -22,7 +31,7 @@ export interface UsageSources {
 
 export interface UsageWatchDeps {
   readonly clock: Clock
-  view(): View
+  view(): StoreView
   load(node: string): NodeLoad | undefined
   /** Without them, no node reports. */
   readonly usage?: UsageSources | undefined
@@ -193,7 +202,7 @@ export class UsageWatch {
   }
 
   /** A removed service keeps its series for an hour, unless one of `newCount` new services needs its place. */
-  #forgetRemoved(view: View, step: number, newCount: number): void {
+  #forgetRemoved(view: StoreView, step: number, newCount: number): void {
     for (const [id, { lastStep }] of this.#measured) {
       const isDue = lastStep <= step - stepsRetained || this.#measured.size + newCount > seriesMax.services
       if (isDue && view.service(id) === undefined) this.#measured.delete(id)
@@ -210,7 +219,7 @@ export class UsageWatch {
       memory.nodes.set(node, addKnown(memory.nodes.get(node), totalOf(row, 'memoryBytes')))
     }
     const metricsOf = ({ cpus, traffic }: UsageIntegral = {}, memoryBytes: number | undefined): StepMetrics => ({
-      ...known({ cpus: cpus && cpus / spanMs, memoryBytes }),
+      ...definedFields({ cpus: cpus && cpus / spanMs, memoryBytes }),
       ...trafficMetricsOf(traffic && addTraffic(noTraffic, traffic, 1 / spanMs)),
     })
     this.#seen.set(step, this.unreported().length === 0 ? quiet : {})

@@ -9,7 +9,7 @@ import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { unscopedData } from '../../model/data/volume.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import { hasMarks, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import type { BindOp } from './transfers/rebind.js'
 
 /**
@@ -46,7 +46,7 @@ export async function rejectOfflineNodes(
  * @returns A function that takes this back, for a deletion that has failed.
  */
 export async function withdrawBinding(
-  view: View,
+  view: StoreView,
   submit: CommandWriter['submit'],
   name: string,
   context: CallContext,

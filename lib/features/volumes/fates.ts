@@ -20,7 +20,7 @@ import {
   volumeOwnersOfTask,
 } from '../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes } from '../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import type { VolumeLook } from '../../runtime/drivers/engine-slots.js'
 import { boundExceededBy } from './slots/bounds.js'
 import { isSkipped } from './slots/volume-use.js'
@@ -59,7 +59,7 @@ export async function fatesOf(
 }
 
 /** A large volume must not be promised seven days. */
-function fateBySize(view: View, { fate, location }: Affected, inspection: VolumeLook | undefined): DataFate {
+function fateBySize(view: StoreView, { fate, location }: Affected, inspection: VolumeLook | undefined): DataFate {
   const bound = fate.fate === 'retired' ? boundExceededBy(view, fate.namespace, inspection) : undefined
   if (bound === undefined) return fate
   const { service, slot, nodeName } = fate
@@ -72,7 +72,7 @@ function fateBySize(view: View, { fate, location }: Affected, inspection: Volume
   }
 }
 
-function affectedOf(view: View, service: Service, operation: DataOperation, on: string | undefined): readonly Affected[] {
+function affectedOf(view: StoreView, service: Service, operation: DataOperation, on: string | undefined): readonly Affected[] {
   const { id, specVersion, namespace, spec } = service
   return slotsInUse(view, service).flatMap((slot) => {
     const task = { service: id, specVersion, slot }
@@ -98,7 +98,7 @@ function affectedOf(view: View, service: Service, operation: DataOperation, on: 
 
 /** Sockets, system paths and paths that are marked `skip` need no warning. */
 export function notableLocationsOf(
-  view: View,
+  view: StoreView,
   service: Service,
   task: SlotRef,
   declared?: readonly string[] | 'unknown',
@@ -107,12 +107,12 @@ export function notableLocationsOf(
 }
 
 /** True if the last inspection found nothing in the location's volume. */
-export function wasEmpty(view: View, { data }: StorageLocation): boolean {
+export function wasEmpty(view: StoreView, { data }: StorageLocation): boolean {
   return view.volume(data?.name ?? '')?.automatic?.isEmpty === true
 }
 
 /** The table's cell, unless the task cannot leave its node, or the node keeps no record of such volumes. */
-function fateOn(view: View, task: SlotRef, location: StorageLocation, operation: DataOperation, node: Node): Fate {
+function fateOn(view: StoreView, task: SlotRef, location: StorageLocation, operation: DataOperation, node: Node): Fate {
   const fate = fateOf(location, operation)
   const isLeaving = (operation === 'drain' || operation === 'failover') && fate !== 'kept' && location.kind !== 'anonymous'
   if (isLeaving && (volumeOwnersOfTask(view, task).length > 0 || !mayRunElsewhere(view, task, node))) return 'waits'
@@ -123,7 +123,7 @@ function fateOn(view: View, task: SlotRef, location: StorageLocation, operation:
   return fate === 'moved' && location.kind === 'image' ? 'named' : fate
 }
 
-function mayRunElsewhere(view: View, { service, specVersion }: SlotRef, from: Node): boolean {
+function mayRunElsewhere(view: StoreView, { service, specVersion }: SlotRef, from: Node): boolean {
   const spec = view.spec(service, specVersion)
   if (spec === undefined || spec.mode.isGlobal) return false
   return [...view.nodes()].some((node) => node.id !== from.id && meetsConstraints(node, spec.placement.constraints))

@@ -27,21 +27,21 @@ import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { isTerminal } from '../../model/tasks/task.js'
-import { inNamespace, namespaceOf, sees, type Visibility } from '../../model/tenants/namespace.js'
+import { canSee, inNamespace, namespaceOf, type Visibility } from '../../model/tenants/namespace.js'
 import type { Volume, VolumeCopy, volumeMethods } from '../../protocol/contract/data/volumes.js'
 import type { Op } from '../../protocol/store/command.js'
 import { findNode, findService } from '../../protocol/store/index.js'
+import { namespaceView } from '../../protocol/store/namespace-view.js'
 import { restorePointsOf } from '../../protocol/store/resources/backup/restore-points.js'
 import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
 import { rejectOverQuota } from '../../protocol/store/resources/namespace/quotas.js'
 import { unboundVolumesIn } from '../../protocol/store/resources/namespace/volume-count.js'
 import { overtakingOfRemoval } from '../../protocol/store/resources/release/fence-ops.js'
-import { busy, rejectBusy } from '../../protocol/store/resources/transfer/ends.js'
+import { rejectBusy, transferBusyError } from '../../protocol/store/resources/transfer/ends.js'
 import { activeTransferOf } from '../../protocol/store/resources/transfer/queries.js'
 import { boundVolumesOfTask, hasMarks, namespaceOfData, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import { slotVolumesOf } from '../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../protocol/store/view.js'
-import { within } from '../../protocol/store/within.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import { changedData } from './changed-data.js'
 import { holdsDatabase } from './database-files.js'
 import { rejectOfflineNodes, withdrawBinding } from './deletion.js'
@@ -66,12 +66,12 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
   const view = () => deps.store.view()
   return {
     'volumes.list': async ({ loose }, context) => {
-      const all = (await listVolumes(deps)).filter((volume) => sees(context, volume) && (loose || volume.binding !== 'loose'))
+      const all = (await listVolumes(deps)).filter((volume) => canSee(context, volume) && (loose || volume.binding !== 'loose'))
       return { items: all.map(present), version: view().version, stale: false }
     },
     'volumes.plan': async ({ operation, services: refs, node }, context) => {
-      const named = refs?.map((ref) => findService(within(view(), context), ref))
-      const services = named ?? [...view().services()].filter((service) => sees(context, service))
+      const named = refs?.map((ref) => findService(namespaceView(view(), context), ref))
+      const services = named ?? [...view().services()].filter((service) => canSee(context, service))
       return { items: await fatesOf(deps, services, operation, node === undefined ? undefined : findNode(view(), node).id) }
     },
     'volumes.get': async ({ name }, context) => {
@@ -124,7 +124,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
     'volumes.checkRemoval': async ({ names, isEverywhere }, context) => {
       const bindings = names.map((inputName) => bindingNamed(view(), context, inputName))
       const transfer = activeTransferOf(view(), bindings)
-      if (transfer !== undefined) throw busy(transfer)
+      if (transfer !== undefined) throw transferBusyError(transfer)
       await rejectOfflineNodes(deps, bindings, isEverywhere)
       return null
     },
@@ -194,7 +194,7 @@ export async function bindingsFor(
  * The name of the binding that the caller means. A path alone stands for its binding, if it has only one.
  * @throws {SkeinError} ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_NOT_FOUND
  */
-export function bindingNamed(view: View, { namespace }: Visibility, inputName: string): string {
+export function bindingNamed(view: StoreView, { namespace }: Visibility, inputName: string): string {
   const name = scopedData(scopedIn(view, namespace), inputName)
   const isOwn = (each: string): boolean => namespaceOfData(view, each) === namespace
   // The engine's name in such a binding is never the caller's choice.
@@ -230,7 +230,7 @@ export async function rejectUnboundVolumes(deps: VolumeDeps, namespace: string):
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace is not empty', reason: 'not-empty' })
 }
 
-function lostDataMessage(view: View, { name, node = '', nodeName }: Volume): string {
+function lostDataMessage(view: StoreView, { name, node = '', nodeName }: Volume): string {
   const record = view.node(node)
   return record?.state === 'ready' && engineDriverOf(record) === undefined
     ? `volume ${name} is on ${nodeName}, where no driver can delete it; delete the data yourself, then forget it with --force`
@@ -357,7 +357,7 @@ async function listVolumes({ store, engines, clock }: VolumeDeps): Promise<reado
 }
 
 /** A service uses the volumes of the slots that it keeps and of its tasks that still stop. Scaled to 0, it keeps those of slot 1. */
-function usersByVolume(view: View): ReadonlyMap<string, ReadonlySet<string>> {
+function usersByVolume(view: StoreView): ReadonlyMap<string, ReadonlySet<string>> {
   const users = new Map<string, Set<string>>()
   const add = (service: string, specVersion: number, slot: number): void => {
     const spec = view.spec(service, specVersion)

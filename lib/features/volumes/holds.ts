@@ -8,7 +8,7 @@ import type { Node } from '../../model/nodes/node.js'
 import type { Service } from '../../model/spec/service.js'
 import { dataOfTask, slotsInUse, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes, slotVolumesOf } from '../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
 /** A list is repeated, because a restart of the peer or `docker container prune` ends the holds. */
 const repeatMs = 30_000
@@ -95,7 +95,7 @@ export class VolumeHolds {
   }
 }
 
-function holdsFor(view: View, service: Service): readonly VolumeHold[] {
+function holdsFor(view: StoreView, service: Service): readonly VolumeHold[] {
   const { id, specVersion } = service
   const spec = service.stopped && view.spec(id, specVersion)
   if (spec === undefined) return []

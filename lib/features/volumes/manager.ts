@@ -2,7 +2,7 @@ import { managerFeature, type SpecWrite } from '../../control/manager/feature.js
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { Service, ServiceSpec } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
-import type { Bulk } from '../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../protocol/contract/peers/bulk.js'
 import { DiskController } from './disks/disk-controller.js'
 import { fatesOf } from './fates.js'
 import { bindingsFor, volumeHandlers } from './handlers.js'
@@ -22,7 +22,7 @@ import { volumeController } from './volume-controller.js'
 import { DatabaseWriters } from './writers/database-writers.js'
 
 /** Bound data: its marks, sizes, moves, copies and restores. */
-export function volumesManager(deps: FeatureDeps & { readonly bulk: Bulk }) {
+export function volumesManager(deps: FeatureDeps & { readonly bulk: BulkTransport }) {
   const { store, writer } = deps
   const finished = new FinishedTransfers(store, deps.clock)
   const holds = new VolumeHolds(deps)

@@ -17,7 +17,7 @@ import {
   type VolumeTransfer,
   type VolumeTransfers,
 } from '../../protocol/contract/data/transfers.js'
-import { type Change, changesIn, framesOf, PermanentMirrorError } from '../../runtime/files/mirror/changes.js'
+import { changesIn, framesOf, type MirrorChange, PermanentMirrorError } from '../../runtime/files/mirror/changes.js'
 import { RemoteIndex } from '../../runtime/files/mirror/remote-index.js'
 import { exportPieceBytes, pieceDigestBytes, pieceDigestOf } from '../../runtime/files/mirror-to-tar.js'
 import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
@@ -33,7 +33,7 @@ export function archivesOver(
   { call, caller }: ClientCalls,
   wait: Wait,
 ): Pick<VolumeTransfers, 'export' | 'exportFile' | 'import'> {
-  async function* exported(name: string, have: Uint8Array, o: ExportCall = {}): AsyncGenerator<Change> {
+  async function* exported(name: string, have: Uint8Array, o: ExportCall = {}): AsyncGenerator<MirrorChange> {
     rejectUnknownOptions('volumes.export', o, ['copy', 'live', 'onProgress', 'onBytes', 'onWarning'], sharedOptions)
     const { live = false, signal } = o
     const own =

@@ -1,6 +1,6 @@
 /** Autoscalers and disruption budgets. */
 
-import { seconds } from '../../runtime/drivers/kubernetes/pod-names.js'
+import { toKubernetesSeconds } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { ExportDraft, ExportedService, KubeKind } from './draft.js'
 
 /** The longest stabilisation window that Kubernetes takes. */
@@ -23,7 +23,9 @@ export function addAutoscaler(
     minReplicas: Math.max(min, 1),
     maxReplicas: max,
     metrics: metricsOf(app),
-    behavior: downAfterMs && { scaleDown: { stabilizationWindowSeconds: Math.min(seconds(downAfterMs), windowSecondsMax) } },
+    behavior: downAfterMs && {
+      scaleDown: { stabilizationWindowSeconds: Math.min(toKubernetesSeconds(downAfterMs), windowSecondsMax) },
+    },
   }
   if (hasAutoscaler(app)) draft.add('HorizontalPodAutoscaler', { name: app.name, of: app.name }, { spec })
   else draft.note(app, 'autoscale', 'no target is left, so the number of pods is fixed')

@@ -3,7 +3,7 @@
 import type { ResolvedServiceSpec, ServiceSpec } from '../../model/spec/service.js'
 import type { SpecPromises } from '../../model/spec/spec-promises.js'
 import { isLabelValue, plainName } from '../../runtime/drivers/kubernetes/pod-names.js'
-import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
+import type { StringMap } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { ExportInput, ExportNote, KubeManifest } from './input.js'
 
 const apiVersions = {
@@ -67,7 +67,7 @@ export class ExportDraft {
   }
 
   /** The labels of the objects of one service, or without a name those of the whole stack. They also select pods. */
-  labels(name?: string): Texts {
+  labels(name?: string): StringMap {
     const { stack } = this.input
     return {
       ...(name !== undefined && { 'app.kubernetes.io/name': name }),
@@ -77,7 +77,7 @@ export class ExportDraft {
 
   add(
     kind: KubeKind,
-    head: { name: string; of?: string; annotations?: Texts | undefined; comment?: string | undefined },
+    head: { name: string; of?: string; annotations?: StringMap | undefined; comment?: string | undefined },
     body: object,
   ): void {
     const { name, of, annotations, comment } = head

@@ -6,7 +6,7 @@
 import type { Mount } from '../../model/data/mount.js'
 import type { ServiceSpec, TaskTemplate } from '../../model/spec/service.js'
 import type { Route } from '../../model/traffic/http-route.js'
-import { type FieldMapping, type Gap, gapsIn, leftOut } from '../../runtime/drivers/kubernetes/field-mapping.js'
+import { type FieldMapping, gapsIn, leftOut, type UnmappedSetting } from '../../runtime/drivers/kubernetes/field-mapping.js'
 import type { LeftToCaller } from '../../runtime/drivers/kubernetes/pod-gaps.js'
 
 const probe = {
@@ -160,6 +160,6 @@ const spec: FieldMapping<Omit<ServiceSpec, 'task'>> = {
   availability: { minRunning: true },
 }
 
-export function specGapsOf(inputSpec: ServiceSpec): readonly Gap[] {
+export function specGapsOf(inputSpec: ServiceSpec): readonly UnmappedSetting[] {
   return [...gapsIn(task, inputSpec.task, 'task'), ...gapsIn(spec, inputSpec, '')]
 }

@@ -2,8 +2,8 @@
 
 import type { PayloadKind } from '../../model/data/payload.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
-import type { Gap } from '../../runtime/drivers/kubernetes/field-mapping.js'
-import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
+import type { UnmappedSetting } from '../../runtime/drivers/kubernetes/field-mapping.js'
+import type { StringMap } from '../../runtime/drivers/kubernetes/pod-types.js'
 
 export interface ExportInput {
   readonly stack: string
@@ -45,15 +45,15 @@ export interface ImageBuild {
   readonly context: string
   readonly dockerfile?: string
   readonly dockerfileInline?: string
-  readonly args?: Texts
-  readonly labels?: Texts
+  readonly args?: StringMap
+  readonly labels?: StringMap
   readonly target?: string
   readonly network?: string
   readonly noCache?: boolean
   readonly pull?: boolean
 }
 
-export interface ExportNote extends Gap {
+export interface ExportNote extends UnmappedSetting {
   /** The service's name in skein. */
   readonly service: string
 }
@@ -61,7 +61,7 @@ export interface ExportNote extends Gap {
 export interface KubeObject {
   readonly apiVersion: string
   readonly kind: string
-  readonly metadata: { readonly name: string; readonly labels: Texts; readonly annotations?: Texts | undefined }
+  readonly metadata: { readonly name: string; readonly labels: StringMap; readonly annotations?: StringMap | undefined }
   readonly [member: string]: unknown
 }
 

@@ -3,8 +3,8 @@
 import { oneOffSpec } from '../../model/spec/one-off.js'
 import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
 import { specFields } from '../../model/spec/spec-fields.js'
-import { plainName, seconds } from '../../runtime/drivers/kubernetes/pod-names.js'
-import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
+import { plainName, toKubernetesSeconds } from '../../runtime/drivers/kubernetes/pod-names.js'
+import type { StringMap } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { ExportDraft, ExportedService, KubeKind } from './draft.js'
 import { annotationsFrom } from './labels.js'
 import { digestOf } from './payloads.js'
@@ -35,7 +35,7 @@ export function addJob(parts: ExportParts, app: ExportedService): { kind: KubeKi
     completionMode: isIndexed ? 'Indexed' : undefined,
     parallelism: unlessOne(mode.job?.parallel ?? mode.replicas),
     backoffLimit: isEarly ? patientRetries : retries,
-    activeDeadlineSeconds: deadlineMs && seconds(deadlineMs),
+    activeDeadlineSeconds: deadlineMs && toKubernetesSeconds(deadlineMs),
     template: podTemplateOf(parts, app, 'Never').template,
   }
   const annotations = annotationsFrom(draft, app, app.spec.labels, 'labels')
@@ -49,7 +49,7 @@ export function addJob(parts: ExportParts, app: ExportedService): { kind: KubeKi
   return { kind: 'CronJob', name }
 }
 
-function addVersioned(draft: ExportDraft, app: ExportedService, spec: object, annotations?: Texts): string {
+function addVersioned(draft: ExportDraft, app: ExportedService, spec: object, annotations?: StringMap): string {
   const name = draft.take('Job', `${plainName(app.name, 54)}-${digestOf(spec).slice(0, 8)}`)
   const comment = 'A Job cannot be changed, so its name ends with a digest. Each new version of the pod runs as a new Job.'
   draft.add('Job', { name, of: app.name, annotations, comment }, { spec })
@@ -65,7 +65,7 @@ export function addPreDeploy(parts: ExportParts, owner: ExportedService): void {
   const app = { ...owner, name: `${plainName(owner.name, 43)}-pre-deploy`, resolved, isJob: true }
   const spec = {
     backoffLimit: patientRetries,
-    activeDeadlineSeconds: seconds(timeoutMs),
+    activeDeadlineSeconds: toKubernetesSeconds(timeoutMs),
     ttlSecondsAfterFinished: daySeconds,
     template: podTemplateOf(parts, app, 'Never', owner).template,
   }

@@ -3,15 +3,15 @@
 import { builtContainerLabel } from '../../model/spec/built-container.js'
 import { isPrivateLabel } from '../../model/tenants/hidden.js'
 import { annotationsOf, isLabelKey } from '../../runtime/drivers/kubernetes/pod-names.js'
-import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
+import type { StringMap } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { ExportDraft, ExportedService } from './draft.js'
 
 export function annotationsFrom(
   draft: ExportDraft,
   app: ExportedService,
-  labels: Texts | undefined,
+  labels: StringMap | undefined,
   at: string,
-): Texts | undefined {
+): StringMap | undefined {
   const own = Object.entries(labels ?? {}).filter(([key]) => !key.startsWith('com.docker.stack.') && key !== builtContainerLabel)
   const retained = own.filter(([key]) => !/^traefik\./i.test(key) && !isPrivateLabel(key))
   if (retained.length < own.length) draft.note(app, at, `Traefik's labels are left out; ${mappingOfRoutes(app)}`)

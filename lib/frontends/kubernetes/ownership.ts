@@ -1,9 +1,9 @@
 /** Lets a user without root write its volumes. Docker gives a new volume the owner of the image's directory, and Kubernetes root. */
 
 import { posix } from 'node:path'
-import { literal, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
+import { escapeDollars, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
 import { numericId } from '../../runtime/drivers/kubernetes/pod-security.js'
-import type { Container } from '../../runtime/drivers/kubernetes/pod-types.js'
+import type { PodContainer } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { ExportDraft, ExportedService } from './draft.js'
 import type { DataFolder } from './storage.js'
 
@@ -38,7 +38,7 @@ export function initContainersOf(
   draft: ExportDraft,
   app: ExportedService,
   folders: readonly DataFolder[],
-  main: Container,
+  main: PodContainer,
 ): object[] | undefined {
   const steps = new Map<string, { command: readonly string[]; securityContext: object; mounts: DataFolder['mount'][] }>()
   for (const folder of folders) {
@@ -54,7 +54,7 @@ export function initContainersOf(
   const containers = [...steps].map(([name, { command, securityContext, mounts }]) => ({
     name,
     image: initImage,
-    command: [...command, ...mounts.map((mount) => literal(posix.join('/volumes', mount.name, mount.subPath ?? '')))],
+    command: [...command, ...mounts.map((mount) => escapeDollars(posix.join('/volumes', mount.name, mount.subPath ?? '')))],
     // A quota may demand them of every container.
     resources: main.resources,
     volumeMounts: [...new Set(mounts.map((mount) => mount.name))].map((each) => ({ name: each, mountPath: `/volumes/${each}` })),

@@ -1,8 +1,8 @@
 /** Translates placement to affinities. */
 
-import { type Attribute, parseConstraints, parseSpread } from '../../model/spec/constraints.js'
+import { type ConstraintAttribute, parseConstraints, parseSpread } from '../../model/spec/constraints.js'
 import { isLabelKey, isLabelValue, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
-import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
+import type { StringMap } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { ExportDraft, ExportedService } from './draft.js'
 
 const hostname = 'kubernetes.io/hostname'
@@ -20,11 +20,11 @@ export function placementOf(
   draft: ExportDraft,
   app: ExportedService,
   apps: ReadonlyMap<string, ExportedService>,
-  beside: Texts | undefined,
+  beside: StringMap | undefined,
 ): object {
   const { spread, maxPerNode, with: partners = [], apartFrom = [] } = app.resolved.placement
-  const labelsOf = (names: readonly string[], at: string): Texts[] =>
-    names.flatMap((name): Texts[] => {
+  const labelsOf = (names: readonly string[], at: string): StringMap[] =>
+    names.flatMap((name): StringMap[] => {
       const other = apps.get(name) ?? draft.note(app, at, `${name} is not part of this export`)
       return other === undefined ? [] : [draft.labels(other.name)]
     })
@@ -68,12 +68,12 @@ function expressionsOf(draft: ExportDraft, app: ExportedService): readonly objec
   })
 }
 
-function keyOf(attribute: Attribute): string | undefined {
+function keyOf(attribute: ConstraintAttribute): string | undefined {
   if (attribute.name !== 'label') return nodeLabels[attribute.name]
   return isLabelKey(attribute.label) ? attribute.label : undefined
 }
 
-function onOneNode(selectors: readonly Texts[]): object | undefined {
+function onOneNode(selectors: readonly StringMap[]): object | undefined {
   return (
     unlessEmpty(selectors) &&
     required(selectors.map((matchLabels) => ({ labelSelector: { matchLabels }, topologyKey: hostname })))

@@ -3,7 +3,7 @@
 import { posix } from 'node:path'
 import { podSpecOf } from '../../runtime/drivers/kubernetes/pod.js'
 import { unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
-import type { Volume, VolumeMount } from '../../runtime/drivers/kubernetes/pod-types.js'
+import type { PodVolume, PodVolumeMount } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { ExportDraft, ExportedService } from './draft.js'
 import { annotationsFrom } from './labels.js'
 import { claimAccessOf, initContainersOf } from './ownership.js'
@@ -94,8 +94,8 @@ export function podTemplateOf(parts: ExportParts, app: ExportedService, restartP
 function reportNestedFiles(
   draft: ExportDraft,
   app: ExportedService,
-  volumes: readonly Volume[],
-  mounts: readonly VolumeMount[] = [],
+  volumes: readonly PodVolume[],
+  mounts: readonly PodVolumeMount[] = [],
 ): void {
   const projected = mounts.filter(({ name }) => volumes.some((each) => each.name === name && (each.configMap ?? each.secret)))
   for (const { mountPath: file } of projected.filter(({ subPath }) => subPath)) {

@@ -1,7 +1,7 @@
 /** Translates health and ready checks to probes. */
 
 import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../../model/spec/health.js'
-import { literal, seconds } from '../../runtime/drivers/kubernetes/pod-names.js'
+import { escapeDollars, toKubernetesSeconds } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { ExportDraft, ExportedService } from './draft.js'
 
 export function probesOf(draft: ExportDraft, app: ExportedService): object {
@@ -14,14 +14,14 @@ export function probesOf(draft: ExportDraft, app: ExportedService): object {
     return { readinessProbe }
   }
   const times = healthTimes(health)
-  const periodSeconds = seconds(times.startIntervalMs)
+  const periodSeconds = toKubernetesSeconds(times.startIntervalMs)
   const steady = { ...action, ...timesOf(times) }
   if (health.reportOnly) return { readinessProbe: readinessProbe ?? (app.isJob ? undefined : steady) }
   return {
     startupProbe: {
       ...steady,
       periodSeconds,
-      failureThreshold: Math.min(Math.ceil(seconds(startAllowanceMs(times)) / periodSeconds), 2 ** 31 - 1),
+      failureThreshold: Math.min(Math.ceil(toKubernetesSeconds(startAllowanceMs(times)) / periodSeconds), 2 ** 31 - 1),
     },
     livenessProbe: steady,
     readinessProbe: readinessProbe ?? (app.isJob ? undefined : steady),
@@ -29,11 +29,15 @@ export function probesOf(draft: ExportDraft, app: ExportedService): object {
 }
 
 function timesOf({ intervalMs, timeoutMs, retries }: { intervalMs: number; timeoutMs: number; retries: number }): object {
-  return { periodSeconds: seconds(intervalMs), timeoutSeconds: seconds(timeoutMs), failureThreshold: retries }
+  return {
+    periodSeconds: toKubernetesSeconds(intervalMs),
+    timeoutSeconds: toKubernetesSeconds(timeoutMs),
+    failureThreshold: retries,
+  }
 }
 
 function actionOf({ resolved }: ExportedService, { command, http, tcp }: HealthCheck): object | undefined {
-  if (command !== undefined) return { exec: { command: command.map(literal) } }
+  if (command !== undefined) return { exec: { command: command.map(escapeDollars) } }
   const declaredPort = (http ?? tcp)?.port
   const listed = resolved.ports?.find(
     ({ name, protocol }) => protocol === 'tcp' && (declaredPort === undefined || name === declaredPort),

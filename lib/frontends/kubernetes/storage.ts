@@ -4,7 +4,7 @@ import { posix } from 'node:path'
 import type { BindMount, FilesMount, Mount } from '../../model/data/mount.js'
 import { hasTemplate, replaceTemplates } from '../../model/tasks/task-templates.js'
 import { bytesQuantity, plainName } from '../../runtime/drivers/kubernetes/pod-names.js'
-import type { EnvVar, Volume, VolumeMount } from '../../runtime/drivers/kubernetes/pod-types.js'
+import type { EnvVar, PodVolume, PodVolumeMount } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { ExportDraft, ExportedService } from './draft.js'
 import { annotationsFrom } from './labels.js'
 import type { PayloadExporter } from './payloads.js'
@@ -16,8 +16,8 @@ const claimSize = '1Gi'
 const claimFolder = 'data'
 
 export interface PodMounts {
-  readonly volumes: Volume[]
-  readonly mounts: VolumeMount[]
+  readonly volumes: PodVolume[]
+  readonly mounts: PodVolumeMount[]
   /** The `volumeClaimTemplates` of a StatefulSet. */
   readonly templates: object[]
   readonly folders: DataFolder[]
@@ -29,7 +29,7 @@ export interface PodMounts {
 export interface DataFolder {
   /** The mount's path in the spec. */
   readonly at: string
-  readonly mount: VolumeMount
+  readonly mount: PodVolumeMount
   readonly isClaim: boolean
   readonly users: ReadonlySet<ExportedService>
   /** The users that write this very folder. A claim may hold several folders. */
@@ -283,7 +283,7 @@ export class StorageExporter {
   }
 }
 
-interface Translated extends Omit<VolumeMount, 'name' | 'mountPath'> {
+interface Translated extends Omit<PodVolumeMount, 'name' | 'mountPath'> {
   /** What the pod's volume should be called. */
   readonly wanted: string
   readonly source: object

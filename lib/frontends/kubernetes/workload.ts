@@ -1,7 +1,7 @@
 /** Chooses the controller of a service's pods, and translates the policy of its updates. */
 
 import { updateOrderOf } from '../../model/tasks/update-order.js'
-import { seconds, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
+import { toKubernetesSeconds, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
 import { hasAutoscaler } from './autoscale.js'
 import type { ExportedService, KubeKind } from './draft.js'
 import { addJob } from './jobs.js'
@@ -24,7 +24,7 @@ export function addWorkload(
   const kind = mode.isGlobal ? 'DaemonSet' : storage.hasTemplates(app) || usesSlot(app) ? 'StatefulSet' : 'Deployment'
   const name = draft.take(kind, app.name, kind === 'StatefulSet' ? setNameCharsMax : undefined)
   const { template, claimTemplates } = podTemplateOf(parts, app)
-  const minReadySeconds = seconds(Math.max(delayMs, monitorMs))
+  const minReadySeconds = toKubernetesSeconds(Math.max(delayMs, monitorMs))
   // The new pod would wait for ever for the place or the host's port that the old pod holds.
   const excludesOld =
     placement.maxPerNode === 1 || task.ports?.some(({ published }) => published || task.container?.networkMode === 'host')
@@ -40,7 +40,7 @@ export function addWorkload(
     Deployment: () => ({
       strategy: recreates ? { type: 'Recreate' } : rolling,
       progressDeadlineSeconds: progressDeadlineMs
-        ? seconds(progressDeadlineMs) + minReadySeconds
+        ? toKubernetesSeconds(progressDeadlineMs) + minReadySeconds
         : minReadySeconds >= 600
           ? minReadySeconds + 600
           : undefined,

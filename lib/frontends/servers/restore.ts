@@ -2,7 +2,7 @@
 import { systemClock } from '../../base/system.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
 import { backupRunInfoOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
-import { differenceOf, type RunHead, type RunRequest, restoreMarkerFile } from '../../peer/offline/restore-marker.js'
+import { differenceOf, type RunRequest, type RunRestoreHeader, restoreMarkerFile } from '../../peer/offline/restore-marker.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { RestoreVolumesOptions } from '../../protocol/contract/data/rebuild.js'
@@ -42,7 +42,7 @@ export async function openFounding(
     ],
     /** Fills the first server's directory, and resolves with the warnings of the restore. */
     async prepare(shell: Shell, dir: string, name: string): Promise<readonly string[]> {
-      const head: RunHead = {
+      const head: RunRestoreHeader = {
         url: source.url,
         key: Buffer.from(run.key.key).toString('base64'),
         facts: backupRunInfoOf(run, isRehearsal),

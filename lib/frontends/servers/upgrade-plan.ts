@@ -1,7 +1,7 @@
 /** The decisions of `server upgrade`: its order, its gate, its hold, and the tasks that it restarts. Pure. */
 import { holdLabel } from '../../model/level.js'
-import { type Dial, evaluatePairs, failureTolerance } from '../../model/nodes/dials.js'
-import { type Load, overloadRemedy } from '../../model/nodes/overload.js'
+import { type DialResult, evaluatePairs, failureTolerance } from '../../model/nodes/dials.js'
+import { type LoadSignals, overloadRemedy } from '../../model/nodes/overload.js'
 import { isStalled } from '../../model/nodes/stalled-disk.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
 import type { Finding } from '../../protocol/contract/insight/doctor.js'
@@ -10,7 +10,7 @@ import type { Service } from '../../protocol/contract/service-state.js'
 import type { Status } from '../../protocol/contract/status.js'
 import type { Task } from '../../protocol/contract/tasks.js'
 
-type Member = Pick<Node, 'id' | 'name' | 'role' | 'raft' | 'state'> & { readonly load?: Load | undefined }
+type Member = Pick<Node, 'id' | 'name' | 'role' | 'raft' | 'state'> & { readonly load?: LoadSignals | undefined }
 
 export interface UpgradeCheckInput {
   /** The node that is to restart. */
@@ -19,7 +19,7 @@ export interface UpgradeCheckInput {
   readonly status: Pick<Status, 'quorum' | 'stale'>
   readonly findings: readonly Finding[]
   /** Made through ssh, from each server to the managers that stay. */
-  readonly dials: readonly Dial[]
+  readonly dials: readonly DialResult[]
 }
 
 /** What a restarted peer needs in order to return, and the managers to carry on meanwhile. Containers and backups are not affected. */

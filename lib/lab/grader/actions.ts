@@ -1,5 +1,5 @@
 /** A schedule is a list of actions. A message that no action delivers is lost, and one that two actions deliver is duplicated. */
-import type { Rpc } from './rpc.js'
+import type { StudentRpc } from './rpc.js'
 
 /** Names a message by the action that sent it, so that the name stays valid when other actions are removed. */
 export interface MessageName {
@@ -10,18 +10,18 @@ export interface MessageName {
   readonly method: string
 }
 
-export interface Message {
+export interface GraderMessage {
   readonly name: MessageName
   readonly from: number
   readonly to: number
   readonly method: string
   readonly json: string
   /** For a reply, that of its request. */
-  readonly rpc: Rpc
+  readonly rpc: StudentRpc
   /** The term in the message itself; 0 in an RPC that the paper does not have. */
   readonly term: number
   /** Undefined for a request. */
-  readonly replyTo: Message | undefined
+  readonly replyTo: GraderMessage | undefined
   /** A reply that grants or acknowledges. */
   readonly isAccepting: boolean
   /** The caller's callback, and the server instance that it belongs to. */
@@ -35,7 +35,7 @@ export interface Message {
 export type CrashPoint = 'call' | 'reply' | 'store' | 'apply'
 
 /** Each server has a clock of its own. Raft's safety must not depend on how the clocks relate. */
-export type Step =
+export type GraderStep =
   /** With `entriesOf`, the request carries the entries of that earlier request. */
   (
     | { readonly kind: 'deliver'; readonly message: MessageName; readonly entriesOf?: MessageName }
@@ -50,7 +50,7 @@ export type Step =
   }
 
 /** Tests of liveness. Each is carried out as many steps. */
-export type Trial =
+export type LivenessTrial =
   /** These servers get a healthy network and clocks that run together. */
   | { readonly kind: 'settle'; readonly servers: readonly number[] }
   /** A server keeps receiving a message that must not hold back its election. */
@@ -58,7 +58,7 @@ export type Trial =
   /** A leader receives a message without a newer term, and must lead on. */
   | { readonly kind: 'disturb'; readonly message: MessageName }
 
-export type Action<Kind = Step | Trial> = Kind & { readonly id: number }
+export type GraderAction<Kind = GraderStep | LivenessTrial> = Kind & { readonly id: number }
 
 /** The distance between the ids of a scenario's actions. The steps of a trial take the ids between. */
 export const idSpacing = 10_000_000

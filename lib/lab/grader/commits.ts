@@ -1,11 +1,11 @@
-import type { Leadership } from './leaders.js'
+import type { LeaderRecord } from './leaders.js'
 import type { ProtocolChecker } from './protocol-checker.js'
-import { commandOf, isFromLeader, numberOf, type Rpc, snapshotOf } from './rpc.js'
-import { show } from './show.js'
+import { commandOf, isFromLeader, numberOf, type StudentRpc, snapshotOf } from './rpc.js'
+import { formatStudentValue } from './show.js'
 import type { RunViolations } from './violations.js'
 
 /** The servers' state machines. Checks what they are given, and what leaders declare committed. */
-export class Commits {
+export class CommitChecker {
   /** The latest command that any server has applied. Commands stand in every log in the order of their numbers. */
   latest = { number: 0, index: 0 }
   readonly #checker: ProtocolChecker
@@ -15,9 +15,9 @@ export class Commits {
   /** The least that each follower's commitIndex can be. */
   readonly #leastCommitted = new Map<number, number>()
   /** For each server and snapshot, the request that has brought it, if only deposed leaders have. */
-  readonly #staleOffers = new Map<`${number} ${number}`, Rpc | undefined>()
+  readonly #staleOffers = new Map<`${number} ${number}`, StudentRpc | undefined>()
   /** The requests that each server has received and not refused. */
-  readonly #taken = new Map<number, Set<Rpc>>()
+  readonly #taken = new Map<number, Set<StudentRpc>>()
 
   constructor(checker: ProtocolChecker, violations: RunViolations) {
     this.#checker = checker
@@ -34,8 +34,8 @@ export class Commits {
   }
 
   /** A request arrives at a server whose term is at least `term`. */
-  arrived(id: number, rpc: Rpc, term: number): void {
-    if (isFromLeader(rpc)) this.#taken.set(id, (this.#taken.get(id) ?? new Set<Rpc>()).add(rpc))
+  arrived(id: number, rpc: StudentRpc, term: number): void {
+    if (isFromLeader(rpc)) this.#taken.set(id, (this.#taken.get(id) ?? new Set<StudentRpc>()).add(rpc))
     const least = this.#leastCommitted.get(id) ?? 0
     // Step 5 of appendEntries, taken by its letter, lowers commitIndex to the end of a short request. A snapshot may do the same.
     if (rpc.leaderCommit > least || rpc.kind === 'installSnapshot') this.#leastCommitted.set(id, Math.min(least, rpc.lastIndex))
@@ -44,7 +44,7 @@ export class Commits {
     else if (!this.#staleOffers.has(`${id} ${rpc.index}`)) this.#staleOffers.set(`${id} ${rpc.index}`, rpc)
   }
 
-  rejected(id: number, rpc: Rpc): void {
+  rejected(id: number, rpc: StudentRpc): void {
     this.#taken.get(id)?.delete(rpc)
   }
 
@@ -52,7 +52,7 @@ export class Commits {
     this.#staleOffers.set(`${id} ${index}`, undefined)
   }
 
-  requested(id: number, to: number, { term, leaderCommit, lastIndex }: Rpc): void {
+  requested(id: number, to: number, { term, leaderCommit, lastIndex }: StudentRpc): void {
     const least = this.#leastCommitted.get(id) ?? 0
     // A leader may tell a follower no more than the follower has, or gets with this request.
     const mayBeCapped = leaderCommit >= lastIndex || leaderCommit <= (this.#checker.leaders.of(term)?.acknowledged.get(to) ?? 0)
@@ -80,7 +80,11 @@ export class Commits {
     const last = this.lastApplied(id)
     const number = numberOf(command)
     const fail = (message: string, advice?: string): never =>
-      this.#violations.end('state-machine-safety', `S${id} applies ${show(command)} at index ${index}, ${message}`, advice)
+      this.#violations.end(
+        'state-machine-safety',
+        `S${id} applies ${formatStudentValue(command)} at index ${index}, ${message}`,
+        advice,
+      )
     if (index <= last) fail(last === 0 ? 'but the first index is 1' : `but its state machine is already at index ${last}`)
     this.#declared(id, leaderTerm, index)
     for (let skipped = last + 1; skipped < index; skipped++) {
@@ -105,7 +109,8 @@ export class Commits {
       fail(
         `but has already applied index ${last}, so its state machine goes back. Ignore a snapshot that the server already covers`,
       )
-    if (index > 0 && data !== snapshotOf(index)) fail(`but its data is ${show(data)}. Expected ${show(snapshotOf(index))}`)
+    if (index > 0 && data !== snapshotOf(index))
+      fail(`but its data is ${formatStudentValue(data)}. Expected ${formatStudentValue(snapshotOf(index))}`)
     const stale = this.#staleOffers.get(`${id} ${index}`)
     if (stale !== undefined) {
       const message = `S${id} installs the snapshot of a leader of term ${stale.term}, although it has been in a later term`
@@ -122,7 +127,7 @@ export class Commits {
     return `Its leader's requests have verified its log only up to index ${verified}. Commit no further than prevLogIndex + entries.length of a request that you accept`
   }
 
-  #checkRule(id: number, own: Leadership | undefined, index: number): void {
+  #checkRule(id: number, own: LeaderRecord | undefined, index: number): void {
     const checker = this.#checker
     // The server may have learned of the commit under an earlier leader, and show it only now.
     if (!checker.leaders.all().some((leadership) => this.#mayCommit(leadership, index))) {
@@ -140,13 +145,13 @@ export class Commits {
   }
 
   /** An entry of an earlier term is also safe when every server has it (§5.4.2). */
-  #mayCommit(leadership: Leadership, index: number): boolean {
+  #mayCommit(leadership: LeaderRecord, index: number): boolean {
     const { majority, conducts } = this.#checker
     const ownTermIndex = Math.max(index, leadership.base.index + 1)
     return holders(leadership, ownTermIndex) >= majority || holders(leadership, index) === conducts.length
   }
 
-  #explain(leadership: Leadership, index: number): string {
+  #explain(leadership: LeaderRecord, index: number): string {
     const { id, term, acknowledged } = leadership
     const { leaders, majority, conducts } = this.#checker
     const commits = `S${id} commits index ${index} in term ${term}`
@@ -163,12 +168,12 @@ export class Commits {
 }
 
 /** The leader, and the followers that have acknowledged `index` to it. */
-function holders({ acknowledged }: Leadership, index: number): number {
+function holders({ acknowledged }: LeaderRecord, index: number): number {
   let count = 1
   for (const each of acknowledged.values()) if (each >= index) count++
   return count
 }
 
 function nameOf(number: number): string {
-  return number === 0 ? 'a no-op' : show(commandOf(number))
+  return number === 0 ? 'a no-op' : formatStudentValue(commandOf(number))
 }

@@ -1,11 +1,18 @@
 import { type Random, randomBelow, shuffle } from '../../base/random.js'
-import { type Action, type CrashPoint, idSpacing, type Message, type Step, type Trial } from './actions.js'
+import {
+  type CrashPoint,
+  type GraderAction,
+  type GraderMessage,
+  type GraderStep,
+  idSpacing,
+  type LivenessTrial,
+} from './actions.js'
 import { loyalTimeouts, replyWaitMs } from './reactions.js'
 import type { GraderSimulation } from './simulation.js'
-import { perform } from './trials.js'
+import { performGraderAction } from './trials.js'
 
 export interface FlowOptions {
-  readonly only?: (message: Message) => boolean
+  readonly only?: (message: GraderMessage) => boolean
   /** Checked after each request and its reply. */
   readonly until?: () => boolean
   readonly exchangesMax?: number
@@ -20,15 +27,15 @@ const redeliveriesMax = 4
  * The moves from which scenarios are written. A move reacts to what the Raft has sent, so it fits any style of Raft, and it gives
  * up quietly where a correct Raft refuses. Only the checker fails a run.
  */
-export class Director {
+export class ScenarioDirector {
   readonly sim: GraderSimulation
   readonly random: Random
   /** How many times this scenario has run before. Scenarios vary with it, and are simplest in round 0. */
   readonly round: number
-  readonly actions: Action[] = []
+  readonly actions: GraderAction[] = []
   /** Adds faults to a scenario. Receives the server that has just handled a message. */
   afterDelivery: ((server: number) => void) | undefined
-  #pending: Message[] = []
+  #pending: GraderMessage[] = []
   #seen = 0
 
   constructor(sim: GraderSimulation, random: Random, round: number) {
@@ -65,25 +72,25 @@ export class Director {
   }
 
   /** Returns the messages that the action has caused. */
-  perform(move: Step | Trial): Message[] {
+  perform(move: GraderStep | LivenessTrial): GraderMessage[] {
     const { messages } = this.sim
     const action = { ...move, id: (this.actions.length + 1) * idSpacing }
     const before = messages.length
     this.actions.push(action)
-    perform(this.sim, action)
+    performGraderAction(this.sim, action)
     if (move.kind === 'settle') this.loseAll()
     return messages.slice(before)
   }
 
   /** Messages that have been neither delivered nor lost, oldest first. */
-  pending(only: (message: Message) => boolean = () => true): Message[] {
+  pending(only: (message: GraderMessage) => boolean = () => true): GraderMessage[] {
     const { messages } = this.sim
     this.#pending = [...this.#pending, ...messages.slice(this.#seen)].filter(({ deliveries }) => deliveries === 0)
     this.#seen = messages.length
     return this.#pending.filter(only)
   }
 
-  requests(from: number, to: readonly number[]): Message[] {
+  requests(from: number, to: readonly number[]): GraderMessage[] {
     return this.pending((message) => message.from === from && to.includes(message.to) && message.replyTo === undefined)
   }
 
@@ -93,11 +100,11 @@ export class Director {
     this.#seen = this.sim.messages.length
   }
 
-  wake(server: number): Message[] {
+  wake(server: number): GraderMessage[] {
     return this.perform({ kind: 'wake', server })
   }
 
-  wait(server: number, delayMs: number, crash?: CrashPoint): Message[] {
+  wait(server: number, delayMs: number, crash?: CrashPoint): GraderMessage[] {
     return this.perform({ kind: 'wait', server, atMs: this.sim.instance(server).nowMs + delayMs, ...(crash && { crash }) })
   }
 
@@ -118,8 +125,8 @@ export class Director {
   }
 
   /** Returns the replies, which have not been delivered. */
-  deliver(message: Message, crash?: CrashPoint): Message[] {
-    const isReply = ({ replyTo }: Message): boolean => replyTo === message
+  deliver(message: GraderMessage, crash?: CrashPoint): GraderMessage[] {
+    const isReply = ({ replyTo }: GraderMessage): boolean => replyTo === message
     const replies = this.perform({ kind: 'deliver', message: message.name, ...(crash && { crash }) }).filter(isReply)
     message.deliveries ||= 1 // a reply to a server that has restarted is lost
     const isAwaited = replies.length === 0 && message.replyTo === undefined && crash === undefined
@@ -129,7 +136,7 @@ export class Director {
   }
 
   /** Delivers the last few requests that were ever sent to `id`. The replies are not delivered. */
-  redeliver(id: number, only: (message: Message) => boolean): void {
+  redeliver(id: number, only: (message: GraderMessage) => boolean): void {
     const requests = this.sim.messages.filter(
       ({ to, rpc, replyTo }) => to === id && rpc.kind !== 'other' && replyTo === undefined,
     )
@@ -152,13 +159,13 @@ export class Director {
   }
 
   /** Delivers a request and its reply. */
-  exchange(message: Message, crash?: CrashPoint): void {
+  exchange(message: GraderMessage, crash?: CrashPoint): void {
     for (const reply of this.deliver(message, crash)) this.deliver(reply)
   }
 
   /** Exchanges the pending messages between `center` and `others`, and those that they cause. */
   flow(center: number, others: readonly number[], { only, until, exchangesMax = 40 }: FlowOptions = {}): void {
-    const isBetween = (message: Message): boolean =>
+    const isBetween = (message: GraderMessage): boolean =>
       ((message.from === center && others.includes(message.to)) || (message.to === center && others.includes(message.from))) &&
       (only?.(message) ?? true)
     for (let done = 0; done < exchangesMax && !until?.(); done++) {
@@ -178,7 +185,7 @@ export class Director {
   /** Lets `id` campaign among `voters`, several times if needed. No entry of the new leader is delivered. */
   elect(id: number, voters: readonly number[]): boolean {
     const { checker, options } = this.sim
-    const only = ({ from, to, rpc, replyTo }: Message): boolean =>
+    const only = ({ from, to, rpc, replyTo }: GraderMessage): boolean =>
       replyTo !== undefined ||
       (from === id && (rpc.kind === 'requestVote' || rpc.kind === 'other' || rpc.term < checker.of(to).term))
     this.loseAll()
@@ -213,7 +220,7 @@ export class Director {
   replicate(leader: number, followers: readonly number[], command = this.sim.commands): void {
     for (const follower of followers) {
       const until = (): boolean => this.has(follower, leader, command) || !this.leads(leader)
-      const only = ({ from }: Message): boolean => from === leader
+      const only = ({ from }: GraderMessage): boolean => from === leader
       for (let beat = 0; beat < 8 + 2 * this.sim.commands && !until(); beat++) {
         if (this.requests(leader, [follower]).length === 0) this.wake(leader)
         this.flow(leader, [follower], { only, until })
@@ -247,8 +254,8 @@ export class Director {
   }
 
   /** Makes `id` a candidate, passing any pre-vote. Returns its requests for votes, which have not been delivered. */
-  campaign(id: number): Message[] {
-    const isBallot = ({ from, rpc, replyTo }: Message): boolean =>
+  campaign(id: number): GraderMessage[] {
+    const isBallot = ({ from, rpc, replyTo }: GraderMessage): boolean =>
       from === id && rpc.kind === 'requestVote' && replyTo === undefined
     const { checker } = this.sim
     // A reply with a later term would end the pre-vote, and two candidates would never share a term.
@@ -266,9 +273,9 @@ export interface Scenario {
   readonly name: string
   /** By default rounds alternate between three servers and five. */
   readonly size?: 5
-  readonly play: (director: Director) => void
+  readonly play: (director: ScenarioDirector) => void
 }
 
-export function addressedTo(messages: readonly Message[], ids: readonly number[]): Message[] {
+export function addressedTo(messages: readonly GraderMessage[], ids: readonly number[]): GraderMessage[] {
   return messages.filter(({ to }) => ids.includes(to))
 }

@@ -5,7 +5,7 @@ import { promiseHooks } from 'node:v8'
 import type { RuleViolation } from './report.js'
 
 /** What the globals mean to the code that is running. */
-export interface Runtime {
+export interface GlobalsProvider {
   readonly nowMs: number
   random(): number
   setTimer(callback: () => void, delayMs: unknown, kind: 'once' | 'repeating'): unknown
@@ -20,25 +20,25 @@ const epochMs = Date.UTC(2014, 5, 19)
 const printers = ['log', 'info', 'debug', 'warn', 'error', 'trace', 'dir', 'table'] as const
 const timerFunctions = ['setTimeout', 'setInterval', 'setImmediate', 'clearTimeout', 'clearInterval', 'clearImmediate'] as const
 
-let running: Runtime | undefined
+let running: GlobalsProvider | undefined
 
-export function runningNow(): Runtime | undefined {
+export function runningNow(): GlobalsProvider | undefined {
   return running
 }
 
-export function setRunning(runtime: Runtime | undefined): void {
+export function setRunning(runtime: GlobalsProvider | undefined): void {
   running = runtime
 }
 
 /** `outside` serves the top level of the student's file. Returns a function that restores the globals. */
-export function replaceGlobals(outside: Runtime): () => void {
+export function replaceGlobals(outside: GlobalsProvider): () => void {
   const undo: (() => void)[] = []
   const replace = (owner: object, name: string, value: unknown): void => {
     const original: unknown = Reflect.get(owner, name)
     Reflect.set(owner, name, value)
     undo.push(() => Reflect.set(owner, name, original))
   }
-  const runtime = (): Runtime => running ?? outside
+  const runtime = (): GlobalsProvider => running ?? outside
   type Callback = (...values: unknown[]) => void
   const timer =
     (kind: 'once' | 'repeating') =>

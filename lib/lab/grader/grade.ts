@@ -1,8 +1,8 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { endGroup } from './end-group.js'
-import type { Job } from './job.js'
-import { limits } from './limits.js'
+import type { StageJob } from './job.js'
+import { graderLimits } from './limits.js'
 import { failedWith, type RuleViolation, type StageRequest, type StageResult } from './report.js'
 
 const program = new URL('./skein-grader.js', import.meta.url)
@@ -24,7 +24,7 @@ export async function* grade(path: string, requests: readonly StageRequest[], si
   }
 }
 
-async function runJob(job: Job, signal: AbortSignal): Promise<StageResult> {
+async function runJob(job: StageJob, signal: AbortSignal): Promise<StageResult> {
   signal.throwIfAborted()
   // The environment is empty, because it may hold the teacher's keys and options for Node.
   const child = fork(program, [JSON.stringify(job)], {
@@ -57,7 +57,7 @@ function causeOfDeath(code: number | null, signalName: string | null): RuleViola
   if (signalName === 'SIGABRT' || signalName === 'SIGTRAP' || signalName === 'SIGILL' || (!hasGroups && code === abortCode))
     return {
       property: 'memory',
-      message: `Node has aborted, as it does when a value outgrows the ${limits.heapMb} MB of the heap`,
+      message: `Node has aborted, as it does when a value outgrows the ${graderLimits.heapMb} MB of the heap`,
     }
   return { property: 'exit', message: `the process has ended with ${signalName ?? `the exit code ${code}`}` }
 }

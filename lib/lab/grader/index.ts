@@ -6,4 +6,4 @@
  * @module
  */
 export { grade } from './grade.js'
-export { starter } from './starter.js'
+export { starterSource } from './starter.js'

@@ -1,12 +1,12 @@
 import type { StageRequest, StageResult } from './report.js'
 
 /** What the process of one stage is asked to do. */
-export interface Job extends StageRequest {
+export interface StageJob extends StageRequest {
   readonly path: string
 }
 
 /** What the student's thread sends to its supervisor, and the supervisor to the command. */
-export interface JobUpdate {
+export interface StageJobUpdate {
   readonly result: StageResult
   /** False for a failure that has not been shrunk yet. */
   readonly isFinal: boolean

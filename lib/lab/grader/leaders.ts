@@ -1,16 +1,16 @@
-import type { Rpc } from './rpc.js'
+import type { StudentRpc } from './rpc.js'
 
 /** The position of a log's last entry. */
-export interface Tip {
+export interface LogTip {
   readonly index: number
   readonly term: number
 }
 
-export interface Leadership {
+export interface LeaderRecord {
   readonly id: number
   readonly term: number
   /** Where its log ended when it was elected. All later entries have its term. */
-  readonly base: Tip
+  readonly base: LogTip
   /** For each follower, the highest index that it has acknowledged in this term. */
   readonly acknowledged: Map<number, number>
   /** The numbers of the commands in the entries of this term, by index, as far as they have been sent. */
@@ -18,25 +18,25 @@ export interface Leadership {
   /** The highest index that the leader has treated as committed. */
   committed: number
   /** A request of an earlier term whose acknowledgement has reached this leader. */
-  staleReply?: Rpc
+  staleReply?: StudentRpc
 }
 
 /**
  * The logs of all leaders, known from messages alone. A leader only appends, so its log is its base followed by entries of its
  * own term. The base ends in the log of an earlier leader, and so on down to the empty log.
  */
-export class Leaders {
-  readonly #byTerm = new Map<number, Leadership>()
+export class LeaderLogs {
+  readonly #byTerm = new Map<number, LeaderRecord>()
 
-  of(term: number): Leadership | undefined {
+  of(term: number): LeaderRecord | undefined {
     return this.#byTerm.get(term)
   }
 
-  all(): Leadership[] {
+  all(): LeaderRecord[] {
     return [...this.#byTerm.values()]
   }
 
-  add(id: number, term: number, base: Tip): Leadership {
+  add(id: number, term: number, base: LogTip): LeaderRecord {
     const leadership = { id, term, base, acknowledged: new Map(), commands: new Map(), committed: 0 }
     this.#byTerm.set(term, leadership)
     return leadership
@@ -63,6 +63,6 @@ export class Leaders {
   }
 }
 
-export function showTip({ index, term }: Tip): string {
+export function showTip({ index, term }: LogTip): string {
   return index === 0 ? 'is empty' : `ends at index ${index} of term ${term}`
 }

@@ -1,5 +1,5 @@
 /** The limits on a student's code. docs/reference/limits.md lists them. Counted limits give the same result on every machine. */
-export const limits = {
+export const graderLimits = {
   /** In one call of the student's code. Sending the longest log entry by entry to four followers takes about 600. */
   messagesPerCall: 2_000,
   /** In one run, plus `messagesPerCommand` for each command. A plain Raft sends a few hundred. */

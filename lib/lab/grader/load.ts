@@ -4,14 +4,14 @@ import { basename } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { seededRandom } from '../../base/random.js'
 import { decodeText } from '../../base/text/decode-text.js'
-import type { Runtime } from './globals.js'
-import { limits } from './limits.js'
+import type { GlobalsProvider } from './globals.js'
+import { graderLimits } from './limits.js'
 import type { RuleViolation } from './report.js'
 import { showError } from './show.js'
-import type { Subject } from './subject.js'
+import type { StudentRaft } from './student-raft.js'
 
 /** The globals at the top level of the student's file: a clock that stands still, no timers, and no output. */
-export class TopLevel implements Runtime {
+export class TopLevelGlobals implements GlobalsProvider {
   readonly nowMs = 0
   readonly random = seededRandom(0)
   rejection: RuleViolation | undefined
@@ -24,8 +24,8 @@ export class TopLevel implements Runtime {
   madePromise(): void {}
 
   print(): void {
-    if (++this.#prints > limits.printsPerCall)
-      this.reject({ property: 'flood', message: `prints more than ${limits.printsPerCall} lines at once` })
+    if (++this.#prints > graderLimits.printsPerCall)
+      this.reject({ property: 'flood', message: `prints more than ${graderLimits.printsPerCall} lines at once` })
   }
 
   reject({ property, message }: RuleViolation): never {
@@ -35,7 +35,7 @@ export class TopLevel implements Runtime {
 }
 
 /** Imports the student's file, whose path has no symbolic links. */
-export async function load(path: string): Promise<Subject | RuleViolation> {
+export async function loadSubmission(path: string): Promise<StudentRaft | RuleViolation> {
   const source = pathToFileURL(path).href
   let exported: { readonly Raft?: unknown; readonly default?: { readonly Raft?: unknown } }
   try {
@@ -45,7 +45,7 @@ export async function load(path: string): Promise<Subject | RuleViolation> {
     return { property: 'load', message: showError(error, source) + (line === undefined ? '' : `, at ${basename(path)}:${line}`) }
   }
   const Raft = exported.Raft ?? exported.default?.Raft ?? exported.default
-  if (typeof Raft === 'function') return { Raft: Raft as Subject['Raft'], source }
+  if (typeof Raft === 'function') return { Raft: Raft as StudentRaft['Raft'], source }
   return { property: 'load', message: 'the file exports no class. Expected: export class Raft { … }' }
 }
 

@@ -1,10 +1,10 @@
-import { Ballots } from './ballots.js'
-import { Leaders, type Leadership, showTip, type Tip } from './leaders.js'
-import { commandOf, type Entry, type Fields, isFromLeader, numberOf, type Rpc } from './rpc.js'
+import { LeaderLogs, type LeaderRecord, type LogTip, showTip } from './leaders.js'
+import { commandOf, isFromLeader, numberOf, type RpcFields, type StudentEntry, type StudentRpc } from './rpc.js'
 import type { RunViolations } from './violations.js'
+import { VoteReplies } from './vote-replies.js'
 
 /** What one server has shown and promised in its messages. */
-export interface Conduct {
+export interface ObservedServerState {
   readonly id: number
   /** The highest term in its messages since its start, and at least `promisedTerm`. */
   term: number
@@ -13,11 +13,11 @@ export interface Conduct {
   /** The candidate that it has voted for, by term. A vote for itself is entered once it leads; until then a crash may undo it. */
   readonly votes: Map<number, { readonly candidate: number; readonly restarts: number }>
   /** Where its log ended at each candidacy, by term. */
-  readonly candidacies: Map<number, Tip>
+  readonly candidacies: Map<number, LogTip>
   /** Its last candidacy and its last leadership since its start; 0 for none. */
   candidateTerm: number
   ledTerm: number
-  ballots: Ballots
+  ballots: VoteReplies
   /** The term of the latest leader whose requests it has received or sent. */
   leaderTerm: number
   /** It must hold the log of that leader up to this index. */
@@ -30,9 +30,9 @@ export interface Conduct {
 }
 
 /** A server's obligations at the arrival of a request. The reply is checked against them, even if it is sent later. */
-export interface Arrival {
+export interface RequestArrival {
   readonly term: number
-  readonly tip: Tip
+  readonly tip: LogTip
 }
 
 /** Entries that a leader may keep behind its snapshot, to spare a slightly slow follower the whole snapshot. */
@@ -44,11 +44,11 @@ const lossAdvice = {
     'It has restarted since. Store the log before you reply or commit, keep it in every later store, and load it at the start',
 } as const
 
-/** Checks votes, terms and logs by the requests and replies alone. `Commits` checks what is committed and applied. */
+/** Checks votes, terms and logs by the requests and replies alone. `CommitChecker` checks what is committed and applied. */
 export class ProtocolChecker {
-  readonly leaders = new Leaders()
+  readonly leaders = new LeaderLogs()
   readonly majority: number
-  readonly conducts: readonly Conduct[]
+  readonly conducts: readonly ObservedServerState[]
   /** The highest index that has rightly been committed. */
   committed = 0
   readonly #violations: RunViolations
@@ -66,7 +66,7 @@ export class ProtocolChecker {
       candidacies: new Map(),
       candidateTerm: 0,
       ledTerm: 0,
-      ballots: new Ballots(0),
+      ballots: new VoteReplies(0),
       leaderTerm: 0,
       promisedIndex: 0,
       since: 'append',
@@ -75,12 +75,12 @@ export class ProtocolChecker {
     }))
   }
 
-  of(id: number): Conduct {
-    return this.conducts[id - 1] as Conduct
+  of(id: number): ObservedServerState {
+    return this.conducts[id - 1] as ObservedServerState
   }
 
   /** The server among `ids` that leads the highest term that any of them has shown. */
-  leaderAmong(ids: readonly number[]): Leadership | undefined {
+  leaderAmong(ids: readonly number[]): LeaderRecord | undefined {
     const term = Math.max(...ids.map((id) => this.of(id).term))
     return ids.some((id) => this.of(id).ledTerm === term) ? this.leaders.of(term) : undefined
   }
@@ -91,7 +91,7 @@ export class ProtocolChecker {
     server.restarts++
   }
 
-  requested(id: number, rpc: Rpc, entries: readonly Entry[], timing: { readonly mayBeLate: boolean }): void {
+  requested(id: number, rpc: StudentRpc, entries: readonly StudentEntry[], timing: { readonly mayBeLate: boolean }): void {
     if (rpc.kind === 'other') return
     const server = this.of(id)
     if (rpc.kind === 'requestVote') {
@@ -107,14 +107,14 @@ export class ProtocolChecker {
     server.term = Math.max(server.term, rpc.term)
   }
 
-  arrived(id: number, rpc: Rpc): Arrival {
+  arrived(id: number, rpc: StudentRpc): RequestArrival {
     const server = this.of(id)
     if (isFromLeader(rpc)) this.#follows(server, rpc.term)
     if (rpc.kind === 'installSnapshot' && server.since === 'append') server.since = 'snapshot'
     return { term: server.term, tip: this.#promisedTip(server) }
   }
 
-  rejected(id: number, from: number, rpc: Rpc, arrival: Arrival, term: number): void {
+  rejected(id: number, from: number, rpc: StudentRpc, arrival: RequestArrival, term: number): void {
     const server = this.of(id)
     if (term < arrival.term) {
       const message = `S${id} replies to ${rpc.kind} with term ${term}, although it has been in term ${arrival.term}`
@@ -136,7 +136,7 @@ export class ProtocolChecker {
     }
   }
 
-  accepted(id: number, from: number, rpc: Rpc, arrival: Arrival, reply: Fields): void {
+  accepted(id: number, from: number, rpc: StudentRpc, arrival: RequestArrival, reply: RpcFields): void {
     const server = this.of(id)
     if (rpc.term < arrival.term) {
       const message = `S${id} accepts ${rpc.kind} of term ${rpc.term}, although it has been in term ${arrival.term}`
@@ -149,14 +149,14 @@ export class ProtocolChecker {
   }
 
   /** The server must from now on hold the log of the leader of `term` up to `index`. */
-  promises(server: Conduct, term: number, index: number): void {
+  promises(server: ObservedServerState, term: number, index: number): void {
     const binding = this.leaders.agreeUpTo(term, server.leaderTerm, index)
     if (binding <= server.promisedIndex) return
     server.promisedIndex = binding
     server.since = 'append'
   }
 
-  checkCompleteness(earlier: Leadership, later: Leadership): void {
+  checkCompleteness(earlier: LeaderRecord, later: LeaderRecord): void {
     if (later.term <= earlier.term) return
     const lacking = this.leaders.agreeUpTo(earlier.term, later.term, earlier.committed) + 1
     if (lacking > earlier.committed) return
@@ -166,7 +166,7 @@ export class ProtocolChecker {
     this.#violations.end('leader-completeness', message)
   }
 
-  #campaigns(server: Conduct, { term, index, logTerm }: Rpc): void {
+  #campaigns(server: ObservedServerState, { term, index, logTerm }: StudentRpc): void {
     const { id } = server
     const tip = { index, term: logTerm }
     // A leader may have appended entries, and lost its office before it sent anything.
@@ -176,11 +176,11 @@ export class ProtocolChecker {
       this.#violations.end('log-matching', `${message}, but no earlier leader has created such an entry. The first index is 1`)
     }
     server.candidateTerm = term
-    server.ballots = new Ballots(term)
+    server.ballots = new VoteReplies(term)
     server.candidacies.set(term, tip)
   }
 
-  #checkTermPersisted(server: Conduct, { term }: Rpc): void {
+  #checkTermPersisted(server: ObservedServerState, { term }: StudentRpc): void {
     const { id } = server
     if (term <= server.promisedTerm) {
       const advice = server.restarts > 0 ? termAdvice(server) : 'Increment currentTerm first'
@@ -189,7 +189,7 @@ export class ProtocolChecker {
     }
   }
 
-  #checkLogPersisted(server: Conduct, { index, logTerm }: Rpc): void {
+  #checkLogPersisted(server: ObservedServerState, { index, logTerm }: StudentRpc): void {
     const { id } = server
     const tip = { index, term: logTerm }
     const promised = this.#promisedTip(server)
@@ -204,14 +204,14 @@ export class ProtocolChecker {
   }
 
   /** With a pre-vote, a server that has lost entries never campaigns. Only its rejection of the next entries shows the loss. */
-  #checkRejection({ id }: Conduct, { index }: Rpc, promised: Tip): void {
+  #checkRejection({ id }: ObservedServerState, { index }: StudentRpc, promised: LogTip): void {
     // A follower may refuse a request that begins among committed entries.
     if (index === 0 || index !== promised.index || index < this.committed) return
     const message = `S${id} has vouched for a log that ${showTip(promised)}, but refuses appendEntries that begins there`
     this.#violations.brokeRule('acknowledged-entries', message, lossAdvice.restart)
   }
 
-  #votes(server: Conduct, candidate: number, { term, index, logTerm }: Rpc, own: Tip): void {
+  #votes(server: ObservedServerState, candidate: number, { term, index, logTerm }: StudentRpc, own: LogTip): void {
     const ownVote = server.candidateTerm === term ? { candidate: server.id, restarts: server.restarts } : undefined
     const earlier = server.votes.get(term) ?? ownVote
     if (earlier !== undefined && earlier.candidate !== candidate) {
@@ -232,7 +232,7 @@ export class ProtocolChecker {
     this.#violations.brokeRule('election-restriction', message, advice)
   }
 
-  #leads(server: Conduct, term: number): void {
+  #leads(server: ObservedServerState, term: number): void {
     const { id } = server
     if (!server.votes.has(term)) server.votes.set(term, { candidate: id, restarts: server.restarts })
     const voters = this.conducts.filter(({ votes }) => votes.get(term)?.candidate === id).map((voter) => `S${voter.id}`)
@@ -251,13 +251,13 @@ export class ProtocolChecker {
   }
 
   /** Entries that a later leader lacks were not committed, so the server may drop them at any time. */
-  #follows(server: Conduct, term: number): void {
+  #follows(server: ObservedServerState, term: number): void {
     if (term <= server.leaderTerm) return
     server.promisedIndex = this.leaders.agreeUpTo(server.leaderTerm, term, server.promisedIndex)
     server.leaderTerm = term
   }
 
-  #acknowledges(server: Conduct, { kind, term, index, lastIndex }: Rpc, reply: Fields): void {
+  #acknowledges(server: ObservedServerState, { kind, term, index, lastIndex }: StudentRpc, reply: RpcFields): void {
     const acknowledged = this.leaders.of(term)?.acknowledged
     acknowledged?.set(server.id, Math.max(acknowledged.get(server.id) ?? 0, lastIndex))
     // A follower may skip a request that begins among committed entries, and say in a field of its own how far its log goes.
@@ -265,19 +265,23 @@ export class ProtocolChecker {
     this.promises(server, term, maySkip ? index : lastIndex)
   }
 
-  #checkAgainstOwnLog({ id, compacted }: Conduct, { kind, term, index, logTerm }: Rpc, entries: readonly Entry[]): void {
+  #checkAgainstOwnLog(
+    { id, compacted }: ObservedServerState,
+    { kind, term, index, logTerm }: StudentRpc,
+    entries: readonly StudentEntry[],
+  ): void {
     const expect = (at: number, sentTerm: number): void => {
       const ownTerm = this.leaders.termAt(term, at)
       if (sentTerm === ownTerm) return
       const message = `S${id} sends ${kind} that gives index ${at} the term ${sentTerm}`
-      const base = showTip((this.leaders.of(term) as Leadership).base)
+      const base = showTip((this.leaders.of(term) as LeaderRecord).base)
       this.#violations.end('log-matching', `${message}. Expected term ${ownTerm}, because the log that won the election ${base}`)
     }
     expect(index, logTerm)
     for (const [offset, entry] of entries.entries()) {
       const at = index + 1 + offset
       expect(at, entry.term)
-      const { commands } = this.leaders.of(entry.term) as Leadership
+      const { commands } = this.leaders.of(entry.term) as LeaderRecord
       const [known, sent] = [commands.get(at), numberOf(entry.command)]
       if (known === undefined) commands.set(at, sent)
       else if (known !== sent) {
@@ -294,18 +298,18 @@ export class ProtocolChecker {
     }
   }
 
-  #promisedTip({ leaderTerm, promisedIndex }: Conduct): Tip {
+  #promisedTip({ leaderTerm, promisedIndex }: ObservedServerState): LogTip {
     return { index: promisedIndex, term: this.leaders.termAt(leaderTerm, promisedIndex) }
   }
 }
 
 /** @param otherwise Fits unless a restart or a snapshot may be the cause. */
-function logAdvice({ since, compacted }: Conduct, otherwise: string): string | undefined {
+function logAdvice({ since, compacted }: ObservedServerState, otherwise: string): string | undefined {
   if (since !== 'append') return lossAdvice[since]
   return compacted === 0 ? otherwise : undefined
 }
 
-function termAdvice({ restarts }: Conduct): string {
+function termAdvice({ restarts }: ObservedServerState): string {
   return restarts > 0
     ? 'It has restarted. Store currentTerm before you reply, keep it in every later store, and load it at the start'
     : 'Refuse an older term, and reply with currentTerm'

@@ -1,10 +1,10 @@
-import type { Message } from './actions.js'
-import { isFromLeader, type Rpc } from './rpc.js'
-import type { Activity } from './subject.js'
+import type { GraderMessage } from './actions.js'
+import { isFromLeader, type StudentRpc } from './rpc.js'
+import type { StudentActivity } from './student-raft.js'
 import type { RunViolations } from './violations.js'
 
 /** How the student's Raft behaves. */
-export interface Habits {
+export interface RaftBehavior {
   /** About its longest election timeout. Every bound on simulated time is a multiple of it. */
   readonly timeoutMs: number
   /** The method of its pre-vote, if an election begins with one. */
@@ -15,7 +15,7 @@ export interface Habits {
 
 /** A message that a server has received, and the time on that server's clock. */
 interface Receipt {
-  readonly message: Message
+  readonly message: GraderMessage
   readonly term: number
   readonly atMs: number
 }
@@ -26,7 +26,7 @@ export const replyWaitMs = 25
 export const loyalTimeouts = 2
 
 /** No election timeout is this short. */
-export function momentMs({ timeoutMs }: Habits): number {
+export function momentMs({ timeoutMs }: RaftBehavior): number {
   return Math.ceil(timeoutMs / 16)
 }
 
@@ -35,9 +35,9 @@ const sendWaitMs = 5
 const followAdvice = 'Take the newer term of every request and reply, also of one that you refuse, and become a follower'
 
 /** Checks how one server, from a start to a crash, reacts to what it receives: it takes newer terms, and resets its timer. */
-export class Reactions {
+export class ReactionChecker {
   readonly #id: number
-  readonly #habits: Habits
+  readonly #habits: RaftBehavior
   readonly #violations: RunViolations
   readonly #clock: { readonly nowMs: number }
   /** The message with the highest term that the server had to take. */
@@ -51,9 +51,9 @@ export class Reactions {
   /** It has campaigned in its leader's term and refuses that leader, so the timer may not be the cause. */
   #rejectsWinner = false
   /** Its last request to each peer, if it has received nothing since. */
-  readonly #awaited = new Map<number, { readonly rpc: Rpc; readonly atMs: number }>()
+  readonly #awaited = new Map<number, { readonly rpc: StudentRpc; readonly atMs: number }>()
 
-  constructor(id: number, clock: { readonly nowMs: number }, habits: Habits, violations: RunViolations) {
+  constructor(id: number, clock: { readonly nowMs: number }, habits: RaftBehavior, violations: RunViolations) {
     this.#id = id
     this.#clock = clock
     this.#habits = habits
@@ -67,11 +67,11 @@ export class Reactions {
   }
 
   /** Whether what the server sends now may have been prepared before the last request arrived. */
-  mayBeLate(cause: Activity): boolean {
+  mayBeLate(cause: StudentActivity): boolean {
     return cause === 'a timer' && this.#clock.nowMs - this.#requestSeenMs <= replyWaitMs
   }
 
-  sent(to: number, method: string, rpc: Rpc, cause: Activity): void {
+  sent(to: number, method: string, rpc: StudentRpc, cause: StudentActivity): void {
     const { preVoteMethod, timeoutMs } = this.#habits
     const isCandidacy = rpc.kind === 'requestVote' && rpc.term > this.#candidateTerm
     const beginsElection = preVoteMethod === undefined ? isCandidacy : rpc.kind === 'other' && method === preVoteMethod
@@ -87,7 +87,7 @@ export class Reactions {
   }
 
   /** Returns the checker of the reply, which may be sent later. */
-  receivedRequest(message: Message): (term: number, isAccepting: boolean) => void {
+  receivedRequest(message: GraderMessage): (term: number, isAccepting: boolean) => void {
     const { rpc } = message
     const receipt = { message, term: rpc.term, atMs: this.#clock.nowMs }
     const mayBeLoyal = receipt.atMs - this.#leaderSeenMs < loyalTimeouts * this.#habits.timeoutMs
@@ -107,7 +107,7 @@ export class Reactions {
   }
 
   /** A Raft may drop a reply that it no longer waits for, so only a prompt reply binds it. */
-  receivedReply(message: Message): void {
+  receivedReply(message: GraderMessage): void {
     const { from, rpc, term, isAccepting } = message
     const atMs = this.#clock.nowMs
     const awaited = this.#awaited.get(from)
@@ -141,7 +141,7 @@ export class Reactions {
     this.#violations.brokeRule('current-term', message, followAdvice)
   }
 
-  #checkTimer(rpc: Rpc): void {
+  #checkTimer(rpc: StudentRpc): void {
     if (this.#reset === undefined) return
     const { message, term, atMs } = this.#reset
     const elapsedMs = this.#clock.nowMs - atMs

@@ -1,10 +1,10 @@
 /** What the grader is asked, and what it answers. `skein lab check --format json` prints these objects. */
 
 export const stages = ['election', 'replication', 'persistence', 'snapshots'] as const
-export type Stage = (typeof stages)[number]
+export type GraderStage = (typeof stages)[number]
 
 /** Everything that can fail a stage. Sections and figures are those of the extended Raft paper. */
-export const claims = {
+export const gradedProperties = {
   'election-safety': 'Election Safety: at most one leader can be elected in a term (§5.2)',
   'log-matching': 'Log Matching: an index and a term identify one entry, and all entries before it (§5.3)',
   'leader-completeness': 'Leader Completeness: a committed entry is in the log of every later leader (§5.4)',
@@ -29,10 +29,10 @@ export const claims = {
   time: 'The code stays within the limits on time',
   memory: 'The code stays within the limit on memory',
 } as const
-export type Property = keyof typeof claims
+export type GradedProperty = keyof typeof gradedProperties
 
 export interface RuleViolation {
-  readonly property: Property
+  readonly property: GradedProperty
   readonly message: string
 }
 
@@ -48,7 +48,7 @@ export interface StoryStep {
   readonly mistake?: string
 }
 
-export interface Failure extends RuleViolation {
+export interface StageFailure extends RuleViolation {
   readonly claim: string
   /** Null if the file failed before any run. */
   readonly seed: number | null
@@ -59,21 +59,21 @@ export interface Failure extends RuleViolation {
 }
 
 export interface StageResult {
-  readonly stage: Stage
+  readonly stage: GraderStage
   readonly passed: boolean
-  readonly failure: Failure | null
+  readonly failure: StageFailure | null
   /** The whole run, if it was asked for. */
   readonly trace?: readonly StoryStep[]
 }
 
-export interface Seeds {
+export interface SeedRange {
   readonly from: number
   readonly count: number
 }
 
 export interface StageRequest {
-  readonly stage: Stage
-  readonly seeds: Seeds
+  readonly stage: GraderStage
+  readonly seeds: SeedRange
   /** Also returns every step of the first seed. */
   readonly isTraced: boolean
 }
@@ -82,7 +82,7 @@ export interface StageRequest {
 export const seedsDefault = 400
 
 /** A failure without a story. */
-export function failedWith(stage: Stage, { property, message }: RuleViolation, seed: number | null = null): StageResult {
-  const failure = { property, claim: claims[property], message, seed, scenario: null, mistake: null, story: [] }
+export function failedWith(stage: GraderStage, { property, message }: RuleViolation, seed: number | null = null): StageResult {
+  const failure = { property, claim: gradedProperties[property], message, seed, scenario: null, mistake: null, story: [] }
   return { stage, passed: false, failure }
 }

@@ -1,14 +1,14 @@
 /** Reads the paper's fields from a student's requests. Other fields, and other methods, are carried but not checked. */
 
-import { show } from './show.js'
+import { formatStudentValue } from './show.js'
 import { similarField } from './spelling.js'
 
-export interface Entry {
+export interface StudentEntry {
   readonly term: number
   readonly command: unknown
 }
 
-export interface Rpc {
+export interface StudentRpc {
   readonly kind: 'requestVote' | 'appendEntries' | 'installSnapshot' | 'other'
   readonly term: number
   /** `lastLogIndex`, `prevLogIndex` or `lastIncludedIndex`. */
@@ -21,18 +21,18 @@ export interface Rpc {
   readonly leaderCommit: number
 }
 
-export type Fields = Readonly<Record<string, unknown>>
+export type RpcFields = Readonly<Record<string, unknown>>
 
 /** No log comes near this length. The bound keeps the checker's loops short. */
 const indexMax = 100_000
-const other: Rpc = { kind: 'other', term: 0, index: 0, logTerm: 0, lastIndex: 0, leaderCommit: 0 }
+const other: StudentRpc = { kind: 'other', term: 0, index: 0, logTerm: 0, lastIndex: 0, leaderCommit: 0 }
 const positionFields = {
   requestVote: ['lastLogIndex', 'lastLogTerm'],
   appendEntries: ['prevLogIndex', 'prevLogTerm'],
   installSnapshot: ['lastIncludedIndex', 'lastIncludedTerm'],
 } as const
 
-export function isFields(value: unknown): value is Fields {
+export function isFields(value: unknown): value is RpcFields {
   return typeof value === 'object' && value !== null
 }
 
@@ -43,10 +43,10 @@ export function isIndex(value: unknown): value is number {
 /** With `depth` of `terms`, a request needs no other field, so that the first stage can pass before there is a log. */
 export function readRequest(
   method: string,
-  args: Fields,
+  args: RpcFields,
   depth: 'terms' | 'logs',
   reject: (message: string) => never,
-): { readonly rpc: Rpc; readonly entries: readonly Entry[] } {
+): { readonly rpc: StudentRpc; readonly entries: readonly StudentEntry[] } {
   const isKnown = method === 'requestVote' || method === 'appendEntries' || method === 'installSnapshot'
   // A pre-vote promises nothing (thesis §9.6), and neither does a chunk of a snapshot before the last.
   if (!isKnown || args.preVote === true || args.done === false) return { rpc: other, entries: [] }
@@ -55,7 +55,7 @@ export function readRequest(
     if (isIndex(value)) return value
     const misspelt = similarField(args, name)
     if (misspelt !== undefined) reject(`sends ${method} without ${name}. Check the spelling of ${misspelt}`)
-    return reject(`sends ${method} with ${name}: ${show(value)}. Expected a whole number from 0`)
+    return reject(`sends ${method} with ${name}: ${formatStudentValue(value)}. Expected a whole number from 0`)
   }
   const term = integerField('term')
   if (depth === 'terms') {
@@ -68,19 +68,19 @@ export function readRequest(
   if (method !== 'appendEntries') return { rpc: { ...other, kind: method, term, index, logTerm, lastIndex: index }, entries: [] }
   const entries: unknown = args.entries ?? []
   if (!Array.isArray(entries) || !entries.every((entry) => isFields(entry) && isIndex(entry.term)))
-    reject(`sends appendEntries with entries: ${show(entries)}. Expected an array of { term, command }`)
+    reject(`sends appendEntries with entries: ${formatStudentValue(entries)}. Expected an array of { term, command }`)
   return {
     rpc: { kind: method, term, index, logTerm, lastIndex: index + entries.length, leaderCommit: integerField('leaderCommit') },
-    entries: entries as Entry[],
+    entries: entries as StudentEntry[],
   }
 }
 
-export function isFromLeader({ kind }: Rpc): boolean {
+export function isFromLeader({ kind }: StudentRpc): boolean {
   return kind === 'appendEntries' || kind === 'installSnapshot'
 }
 
 /** Whether the reply grants the vote, or acknowledges the entries or the snapshot. */
-export function isAccepting({ kind, term }: Rpc, reply: Fields): boolean {
+export function isAccepting({ kind, term }: StudentRpc, reply: RpcFields): boolean {
   if (kind === 'installSnapshot') return reply.term === term && reply.success !== false
   return kind !== 'other' && Boolean(kind === 'requestVote' ? reply.voteGranted : reply.success)
 }

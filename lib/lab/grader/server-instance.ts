@@ -1,6 +1,6 @@
 import type { Random } from '../../base/random.js'
-import type { Runtime } from './globals.js'
-import { limits } from './limits.js'
+import type { GlobalsProvider } from './globals.js'
+import { graderLimits } from './limits.js'
 import type { RuleViolation } from './report.js'
 
 /** The methods of Node's timers that code commonly calls. */
@@ -21,7 +21,7 @@ export interface ServerInstanceOptions {
 }
 
 /** One server from a start to a crash. Its clock moves only when the schedule says so. */
-export class ServerInstance implements Runtime {
+export class ServerInstance implements GlobalsProvider {
   nowMs: number
   /** The student's object. */
   raft: object = {}
@@ -54,8 +54,11 @@ export class ServerInstance implements Runtime {
   }
 
   setTimer(callback: () => void, delay: unknown, kind: 'once' | 'repeating'): Timer {
-    if (this.#timers.length >= limits.timers)
-      this.reject({ property: 'flood', message: `has more than ${limits.timers} timers. Clear a timer before you replace it` })
+    if (this.#timers.length >= graderLimits.timers)
+      this.reject({
+        property: 'flood',
+        message: `has more than ${graderLimits.timers} timers. Clear a timer before you replace it`,
+      })
     // As in Node, a delay that is too small or no number is 1 ms.
     const delayMs = Number(delay) >= 1 ? Math.trunc(Number(delay)) : 1
     const timer: Timer = {

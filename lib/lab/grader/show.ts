@@ -12,13 +12,13 @@ export function clip(text: string, lengthMax = textLengthMax): string {
 }
 
 /** An entry appears as `t2:x=5`, which is its term and its command. */
-export function show(value: unknown, depth = 0): string {
+export function formatStudentValue(value: unknown, depth = 0): string {
   if (typeof value === 'string') return JSON.stringify(clip(value, 40))
   if (typeof value === 'function') return 'a function'
   if (typeof value !== 'object' || value === null) return String(value)
   if (depth > depthMax) return '…'
   if (Array.isArray(value)) {
-    const items = (part: unknown[]): string[] => part.map((item) => showEntry(item) ?? show(item, depth + 1))
+    const items = (part: unknown[]): string[] => part.map((item) => showEntry(item) ?? formatStudentValue(item, depth + 1))
     const isLong = value.length > itemsMax
     const displayed = isLong
       ? [...items(value.slice(0, 2)), `…${value.length - 4} more…`, ...items(value.slice(-2))]
@@ -26,7 +26,9 @@ export function show(value: unknown, depth = 0): string {
     return `[${displayed.join(' ')}]`
   }
   const fields = Object.entries(value).filter(([name]) => !impliedFields.has(name))
-  const displayed = fields.slice(0, fieldsMax).map(([name, field]) => `${clip(name, 40)}: ${show(field, depth + 1)}`)
+  const displayed = fields
+    .slice(0, fieldsMax)
+    .map(([name, field]) => `${clip(name, 40)}: ${formatStudentValue(field, depth + 1)}`)
   return clip(`{${displayed.join(', ')}}`, 2 * textLengthMax)
 }
 
@@ -45,11 +47,11 @@ export function showState(sources: readonly unknown[]): string {
     const [term, vote, snapshot, log, commit] = ['currentTerm', 'votedFor', 'lastIncludedIndex', 'log', 'commitIndex'].map(field)
     const parts = [
       role !== undefined && clip(role, 20),
-      term !== undefined && `term ${show(term)}`,
+      term !== undefined && `term ${formatStudentValue(term)}`,
       typeof vote === 'number' && vote > 0 && `voted for S${vote}`,
-      Boolean(snapshot) && `snapshot through ${show(snapshot)}`,
-      Array.isArray(log) && log.length > 0 && `log ${show(log)}`,
-      Boolean(commit) && `commitIndex ${show(commit)}`,
+      Boolean(snapshot) && `snapshot through ${formatStudentValue(snapshot)}`,
+      Array.isArray(log) && log.length > 0 && `log ${formatStudentValue(log)}`,
+      Boolean(commit) && `commitIndex ${formatStudentValue(commit)}`,
     ]
     return parts.filter((part) => part !== false).join(', ')
   } catch {
@@ -59,7 +61,7 @@ export function showState(sources: readonly unknown[]): string {
 
 /** The error's text, and its first locations in the file whose URL is `source`. */
 export function showError(error: unknown, source: string): string {
-  if (!(error instanceof Error)) return show(error)
+  if (!(error instanceof Error)) return formatStudentValue(error)
   const name = source.slice(source.lastIndexOf('/') + 1)
   const frames = String(error.stack)
     .split('\n')

@@ -1,21 +1,21 @@
 import { chanceFor } from '../sim/sim-plan.js'
-import type { Action, CrashPoint, Message, MessageName, Step } from './actions.js'
-import { Commits } from './commits.js'
+import type { CrashPoint, GraderAction, GraderMessage, GraderStep, MessageName } from './actions.js'
+import { CommitChecker } from './commits.js'
 import { runningNow, setRunning } from './globals.js'
-import { limits } from './limits.js'
+import { graderLimits } from './limits.js'
 import { ProtocolChecker } from './protocol-checker.js'
-import { type Habits, Reactions } from './reactions.js'
+import { type RaftBehavior, ReactionChecker } from './reactions.js'
 import { commandOf, isAccepting, isFields, isIndex, readRequest, snapshotOf } from './rpc.js'
 import { ServerInstance } from './server-instance.js'
 import { withEntriesOf } from './short-requests.js'
-import { clip, show, showError, showState } from './show.js'
+import { clip, formatStudentValue, showError, showState } from './show.js'
 import { watchSpelling } from './spelling.js'
 import type { StoryWriter } from './story.js'
-import { type Activity, activityOf, type Subject } from './subject.js'
+import { activityOf, type StudentActivity, type StudentRaft } from './student-raft.js'
 import { RunViolations, runEnded } from './violations.js'
 
-export interface SimulationOptions extends Habits {
-  readonly subject: Subject
+export interface SimulationOptions extends RaftBehavior {
+  readonly subject: StudentRaft
   readonly seed: number
   readonly size: number
   /** The first stage checks only terms and votes. */
@@ -38,20 +38,20 @@ export class GraderSimulation {
   readonly ids: readonly number[]
   readonly violations: RunViolations
   readonly checker: ProtocolChecker
-  readonly commits: Commits
+  readonly commits: CommitChecker
   readonly story: StoryWriter | undefined
-  readonly messages: Message[] = []
+  readonly messages: GraderMessage[] = []
   /** The steps so far, without those that did nothing. */
-  readonly steps: Action<Step>[] = []
+  readonly steps: GraderAction<GraderStep>[] = []
   commands = 0
   /** A measure of processor time that is the same on every machine. */
   cost = 0
   /** The last call of the student's code. */
-  last: { readonly server: number; readonly activity: Activity } = { server: 0, activity: 'constructor' }
+  last: { readonly server: number; readonly activity: StudentActivity } = { server: 0, activity: 'constructor' }
   readonly #instances = new Map<number, ServerInstance>()
-  readonly #reactions = new Map<number, Reactions>()
+  readonly #reactions = new Map<number, ReactionChecker>()
   readonly #disks = new Map<number, string>()
-  readonly #sentBy = new Map<number, Message[][]>()
+  readonly #sentBy = new Map<number, GraderMessage[][]>()
   #action = 0
   #crash: CrashPoint | undefined
   #effects = 0
@@ -64,7 +64,7 @@ export class GraderSimulation {
     this.ids = Array.from({ length: options.size }, (_, at) => at + 1)
     this.violations = new RunViolations(options.endsAt, options.knownCause)
     this.checker = new ProtocolChecker(options.size, options.depth, this.violations)
-    this.commits = new Commits(this.checker, this.violations)
+    this.commits = new CommitChecker(this.checker, this.violations)
     this.story = options.story
   }
 
@@ -77,7 +77,7 @@ export class GraderSimulation {
     return this.#instances.get(id) as ServerInstance
   }
 
-  find({ action, to, nth, method }: MessageName): Message | undefined {
+  find({ action, to, nth, method }: MessageName): GraderMessage | undefined {
     const message = this.#sentBy.get(action)?.[to]?.[nth]
     return message?.method === method ? message : undefined
   }
@@ -87,7 +87,7 @@ export class GraderSimulation {
   }
 
   /** Returns false if the step is not possible, which happens when a schedule has been shrunk. @throws runEnded */
-  take(step: Action<Step>): boolean {
+  take(step: GraderAction<GraderStep>): boolean {
     const id = step.kind === 'deliver' ? step.message.to : step.server
     if (!this.#isPossible(step)) return false
     const effectsBefore = this.#effects
@@ -102,7 +102,7 @@ export class GraderSimulation {
     return true
   }
 
-  #isPossible(step: Step): boolean {
+  #isPossible(step: GraderStep): boolean {
     if (step.kind === 'snapshot') return this.commits.lastApplied(step.server) > this.checker.of(step.server).compacted
     if (step.kind !== 'deliver') return true
     const message = this.#messageOf(step)
@@ -112,7 +112,7 @@ export class GraderSimulation {
     )
   }
 
-  #messageOf({ message, entriesOf }: Extract<Step, { kind: 'deliver' }>): Message | undefined {
+  #messageOf({ message, entriesOf }: Extract<GraderStep, { kind: 'deliver' }>): GraderMessage | undefined {
     const request = this.find(message)
     if (entriesOf === undefined) return request
     const earlier = this.options.capsLeaderCommit ? undefined : this.find(entriesOf)
@@ -130,8 +130,8 @@ export class GraderSimulation {
     }
   }
 
-  #carryOut(id: number, step: Step): void {
-    if (step.kind === 'deliver') this.#deliver(this.#messageOf(step) as Message)
+  #carryOut(id: number, step: GraderStep): void {
+    if (step.kind === 'deliver') this.#deliver(this.#messageOf(step) as GraderMessage)
     else if (step.kind === 'wake') {
       const before = this.#requests
       this.story?.event(this.checker.leaderAmong([id]) === undefined ? 'times out' : 'runs its timer')
@@ -158,14 +158,14 @@ export class GraderSimulation {
     if (!isDone()) instance.nowMs = Math.max(instance.nowMs, untilMs)
   }
 
-  #deliver(message: Message): void {
+  #deliver(message: GraderMessage): void {
     const { from, to, method, rpc, replyTo } = message
     this.story?.delivery(message)
     message.deliveries++
     this.cost += message.json.length / lengthPerCall
     const fields: unknown = JSON.parse(message.json)
     if (this.options.onMisspelling && isFields(fields)) watchSpelling(fields, this.options.onMisspelling)
-    const reactions = this.#reactions.get(to) as Reactions
+    const reactions = this.#reactions.get(to) as ReactionChecker
     if (replyTo !== undefined) {
       reactions.receivedReply(message)
       if (rpc.kind === 'requestVote') this.checker.of(to).ballots.received(message)
@@ -183,10 +183,10 @@ export class GraderSimulation {
     const reply = this.#effect(to, instance, 'reply', (results: unknown) => {
       hasReplied = true
       if (!isFields(results) || (rpc.kind !== 'other' && !isIndex(results.term)))
-        return this.#reject(to, `replies to ${method} with ${show(results)}. Expected an object with the term`)
+        return this.#reject(to, `replies to ${method} with ${formatStudentValue(results)}. Expected an object with the term`)
       const accepts = isAccepting(rpc, results)
       const term = rpc.kind === 'other' ? 0 : (results.term as number)
-      this.story?.effect(`replies ${show(results)}`)
+      this.story?.effect(`replies ${formatStudentValue(results)}`)
       if (!message.isShortened)
         this.#post(to, from, results, { method, rpc, term, replyTo: message, isAccepting: accepts, caller: undefined })
       if (rpc.kind === 'other') return
@@ -207,7 +207,9 @@ export class GraderSimulation {
     this.commits.restarted(id)
     if (isWholeStep) this.story?.event('crashes')
     else this.story?.effect('crashes')
-    this.story?.effect(`restarts from ${this.#disks.has(id) ? show(JSON.parse(this.#disks.get(id) as string)) : 'an empty disk'}`)
+    this.story?.effect(
+      `restarts from ${this.#disks.has(id) ? formatStudentValue(JSON.parse(this.#disks.get(id) as string)) : 'an empty disk'}`,
+    )
     this.#start(id, nowMs)
   }
 
@@ -219,7 +221,7 @@ export class GraderSimulation {
       reject: ({ property, message }) => this.violations.end(property, `S${id} ${message}`),
     })
     this.#instances.set(id, instance)
-    this.#reactions.set(id, new Reactions(id, instance, this.options, this.violations))
+    this.#reactions.set(id, new ReactionChecker(id, instance, this.options, this.violations))
     this.#call(id, 'constructor', () => {
       instance.raft = new this.options.subject.Raft(this.#host(id, instance))
     })
@@ -229,11 +231,11 @@ export class GraderSimulation {
   #host(id: number, instance: ServerInstance): object {
     const { checker, commits, story } = this
     const peers = this.ids.filter((other) => other !== id)
-    const reactions = this.#reactions.get(id) as Reactions
+    const reactions = this.#reactions.get(id) as ReactionChecker
     const hasLogs = this.options.depth === 'logs'
     const reject = (message: string): never => this.#reject(id, message)
     const indexFor = (name: string, index: unknown): number =>
-      isIndex(index) ? index : reject(`calls host.${name} with the index ${show(index)}. Expected a whole number`)
+      isIndex(index) ? index : reject(`calls host.${name} with the index ${formatStudentValue(index)}. Expected a whole number`)
     return {
       id,
       peers: [...peers],
@@ -242,7 +244,8 @@ export class GraderSimulation {
         instance,
         'call',
         (to: number, method: unknown, args: unknown, onReply: unknown = () => undefined) => {
-          if (!peers.includes(to)) reject(`calls host.call for the server ${show(to)}. Expected one of the numbers in host.peers`)
+          if (!peers.includes(to))
+            reject(`calls host.call for the server ${formatStudentValue(to)}. Expected one of the numbers in host.peers`)
           if (typeof method !== 'string' || !isFields(args) || typeof onReply !== 'function')
             return reject('calls host.call wrongly. Expected a peer, the name of a method, an object and a function')
           const { rpc, entries } = readRequest(method, args, this.options.depth, reject)
@@ -264,11 +267,11 @@ export class GraderSimulation {
       }),
       apply: this.#effect(id, instance, 'apply', (index: unknown, command: unknown) => {
         if (!hasLogs) return
-        story?.listed('applies index ', show(index))
+        story?.listed('applies index ', formatStudentValue(index))
         commits.applied(id, indexFor('apply', index), command)
       }),
       restore: this.#effect(id, instance, 'apply', (index: unknown, data: unknown) => {
-        if (index !== 0) story?.effect(`restores the snapshot through index ${show(index)}`)
+        if (index !== 0) story?.effect(`restores the snapshot through index ${formatStudentValue(index)}`)
         commits.restored(id, indexFor('restore', index), data)
         checker.of(id).compacted = index as number
       }),
@@ -288,10 +291,15 @@ export class GraderSimulation {
     }
   }
 
-  #post(from: number, to: number, fields: unknown, rest: Omit<Message, 'name' | 'from' | 'to' | 'json' | 'deliveries'>): void {
-    if (++this.#inCall.messages > limits.messagesPerCall)
-      this.violations.end('flood', `S${from} sends more than ${limits.messagesPerCall} messages at once`)
-    const messagesMax = limits.messagesPerRun + limits.messagesPerCommand * this.commands
+  #post(
+    from: number,
+    to: number,
+    fields: unknown,
+    rest: Omit<GraderMessage, 'name' | 'from' | 'to' | 'json' | 'deliveries'>,
+  ): void {
+    if (++this.#inCall.messages > graderLimits.messagesPerCall)
+      this.violations.end('flood', `S${from} sends more than ${graderLimits.messagesPerCall} messages at once`)
+    const messagesMax = graderLimits.messagesPerRun + graderLimits.messagesPerCommand * this.commands
     if (this.messages.length >= messagesMax)
       this.violations.end(
         'flood',
@@ -309,15 +317,15 @@ export class GraderSimulation {
   #encode(id: number, value: unknown): string {
     const json = JSON.stringify(value ?? null) ?? 'null'
     this.cost += 1 + json.length / lengthPerCall
-    if (json.length > limits.jsonLength) this.violations.end('flood', `S${id} sends or stores more than 1 MB at once`)
+    if (json.length > graderLimits.jsonLength) this.violations.end('flood', `S${id} sends or stores more than 1 MB at once`)
     return json
   }
 
   #print(id: number, values: readonly unknown[]): void {
     for (const value of values) if (typeof value === 'string') this.#printedLength += value.length
-    if (++this.#inCall.prints > limits.printsPerCall)
-      this.violations.end('flood', `S${id} prints more than ${limits.printsPerCall} lines at once`)
-    if (this.#printedLength > limits.printedLengthPerRun)
+    if (++this.#inCall.prints > graderLimits.printsPerCall)
+      this.violations.end('flood', `S${id} prints more than ${graderLimits.printsPerCall} lines at once`)
+    if (this.#printedLength > graderLimits.printedLengthPerRun)
       this.violations.end('flood', 'the servers print more than 16 MB in one run')
     if (!this.instance(id).isDead) this.story?.print(values)
   }
@@ -335,7 +343,7 @@ export class GraderSimulation {
   }
 
   /** The only door into the student's code. */
-  #call(id: number, activity: Activity, run: () => unknown): unknown {
+  #call(id: number, activity: StudentActivity, run: () => unknown): unknown {
     const { subject, seed } = this.options
     const instance = this.instance(id)
     let returned: unknown

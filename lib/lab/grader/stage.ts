@@ -1,14 +1,14 @@
 import { chanceFor } from '../sim/sim-plan.js'
-import type { Action } from './actions.js'
-import { Director, type Scenario } from './director.js'
-import { limits } from './limits.js'
-import type { Habits } from './reactions.js'
+import type { GraderAction } from './actions.js'
+import { type Scenario, ScenarioDirector } from './director.js'
+import { graderLimits } from './limits.js'
+import type { RaftBehavior } from './reactions.js'
 import {
-  claims,
   failedWith,
-  type Property,
+  type GradedProperty,
+  type GraderStage,
+  gradedProperties,
   type RuleViolation,
-  type Stage,
   type StageRequest,
   type StageResult,
 } from './report.js'
@@ -16,9 +16,9 @@ import { scenarioOf } from './scenarios/by-seed.js'
 import { healthyStart } from './scenarios/election.js'
 import { shrinkSchedule } from './shrink.js'
 import { GraderSimulation, type SimulationOptions } from './simulation.js'
-import { StoryWriter, shortened } from './story.js'
-import type { Subject } from './subject.js'
-import { perform } from './trials.js'
+import { StoryWriter, shortenSteps } from './story.js'
+import type { StudentRaft } from './student-raft.js'
+import { performGraderAction } from './trials.js'
 import { runEnded } from './violations.js'
 
 /** After a failure, this many more seeds are searched for one whose story is clearer. */
@@ -30,19 +30,19 @@ const shrinkCostMax = 300_000
 const longBacklog = 300
 const storyStepsMax = 60
 const traceStepsMax = 6_000
-const damages: readonly Property[] = ['election-safety', 'log-matching', 'leader-completeness', 'state-machine-safety']
+const damages: readonly GradedProperty[] = ['election-safety', 'log-matching', 'leader-completeness', 'state-machine-safety']
 
 interface Run {
   readonly sim: GraderSimulation
   readonly scenario: Scenario
-  readonly actions: readonly Action[]
+  readonly actions: readonly GraderAction[]
 }
 
 /**
  * Runs the seeds of one stage up to a failure, and shrinks it. The globals must have been replaced.
  * @param onFailure Receives the failure before it is shrunk, in case the student's code hangs in a replay.
  */
-export function runStage(subject: Subject, request: StageRequest, onFailure?: (result: StageResult) => void): StageResult {
+export function runStage(subject: StudentRaft, request: StageRequest, onFailure?: (result: StageResult) => void): StageResult {
   const { stage, seeds, isTraced } = request
   let habits = measureHabits(subject, seeds.from)
   const play = (seed: number, story?: StoryWriter): Run => {
@@ -56,7 +56,7 @@ export function runStage(subject: Subject, request: StageRequest, onFailure?: (r
   const story = new StoryWriter('whole')
   // The first run settles the habits, so that the second is told only once.
   if (isTraced) for (const each of [undefined, story]) play(seeds.from, each)
-  const trace = isTraced ? { trace: shortened(story.steps, traceStepsMax) } : {}
+  const trace = isTraced ? { trace: shortenSteps(story.steps, traceStepsMax) } : {}
   const end = seeds.from + seeds.count
   let messages = 0
   for (let seed = seeds.from; seed < end; seed++) {
@@ -75,8 +75,8 @@ export function runStage(subject: Subject, request: StageRequest, onFailure?: (r
       }
       return { ...explain(stage, best), ...trace }
     }
-    if (messages > limits.messagesPerSeed * Math.max(50, seed - seeds.from)) {
-      const message = `the servers send more than ${limits.messagesPerSeed} messages in an average run. A few hundred are enough`
+    if (messages > graderLimits.messagesPerSeed * Math.max(50, seed - seeds.from)) {
+      const message = `the servers send more than ${graderLimits.messagesPerSeed} messages in an average run. A few hundred are enough`
       return failedWith(stage, { property: 'flood', message }, seed)
     }
   }
@@ -84,9 +84,9 @@ export function runStage(subject: Subject, request: StageRequest, onFailure?: (r
 }
 
 /** Watches how long a lone server takes to send a request, and what it sends. */
-function measureHabits(subject: Subject, seed: number): Habits {
+function measureHabits(subject: StudentRaft, seed: number): RaftBehavior {
   const timeoutMs = 2_500
-  const onCall: Subject['onCall'] = (_, server, activity) => subject.onCall?.(seed, server, activity)
+  const onCall: StudentRaft['onCall'] = (_, server, activity) => subject.onCall?.(seed, server, activity)
   const options = { seed: 0, size: 5, depth: 'terms', timeoutMs, endsAt: 'damage', hasCrashes: false } as const
   const sim = new GraderSimulation({ ...options, subject: { ...subject, onCall } })
   let longestMs = 0
@@ -104,7 +104,7 @@ function measureHabits(subject: Subject, seed: number): Habits {
 /** Whether a leader tells a follower that is far behind less than it has committed. */
 function capsLeaderCommit(options: SimulationOptions): boolean {
   const sim = new GraderSimulation({ ...options, size: 3 })
-  const d = new Director(sim, chanceFor(0, 0), 0)
+  const d = new ScenarioDirector(sim, chanceFor(0, 0), 0)
   let isCapped = false
   untilEnded(sim, () => {
     d.install(1)
@@ -119,7 +119,13 @@ function capsLeaderCommit(options: SimulationOptions): boolean {
   return isCapped
 }
 
-function playSeed(subject: Subject, stage: Stage, seed: number, habits: Habits, story: StoryWriter | undefined): Run {
+function playSeed(
+  subject: StudentRaft,
+  stage: GraderStage,
+  seed: number,
+  habits: RaftBehavior,
+  story: StoryWriter | undefined,
+): Run {
   const { scenario, round } = scenarioOf(stage, seed)
   const sim = new GraderSimulation({
     subject,
@@ -131,7 +137,7 @@ function playSeed(subject: Subject, stage: Stage, seed: number, habits: Habits, 
     hasCrashes: stage === 'persistence' || stage === 'snapshots',
     ...(story && { story }),
   })
-  const director = new Director(sim, chanceFor(seed, 0), round)
+  const director = new ScenarioDirector(sim, chanceFor(seed, 0), round)
   untilEnded(sim, () => {
     scenario.play(director)
     director.settle()
@@ -169,19 +175,19 @@ function violationOf({ violations: { mistake, ending } }: GraderSimulation): Rul
   ) as RuleViolation
 }
 
-function explain(stage: Stage, { sim, scenario, actions }: Run): StageResult {
+function explain(stage: GraderStage, { sim, scenario, actions }: Run): StageResult {
   const violation = violationOf(sim)
   const endsAt = violation === sim.violations.mistake ? 'mistake' : 'damage'
   const cause = endsAt === 'damage' ? sim.violations.mistake : undefined
   const isTrial = violation.property === 'liveness' || violation.property === 'election-timeout' || violation.property === 'flood'
   let cost = 0
-  const replay = (schedule: readonly Action[], more?: Partial<SimulationOptions>) => {
+  const replay = (schedule: readonly GraderAction[], more?: Partial<SimulationOptions>) => {
     const again = new GraderSimulation({ ...sim.options, endsAt, ...more })
-    const used: Action[] = []
+    const used: GraderAction[] = []
     untilEnded(again, () => {
       for (const action of schedule) {
         used.push(action)
-        if (!perform(again, action)) used.pop()
+        if (!performGraderAction(again, action)) used.pop()
       }
     })
     cost += again.cost + schedule.length / 10
@@ -203,11 +209,11 @@ function explain(stage: Stage, { sim, scenario, actions }: Run): StageResult {
     'This run cannot be replayed. Does the file keep state outside the object, or use its own source of chance?'
   const failure = {
     ...(narrated?.ending ?? violation),
-    claim: claims[violation.property],
+    claim: gradedProperties[violation.property],
     seed: sim.options.seed,
     scenario: scenario.name,
     mistake: narrated?.mistake ?? cause ?? null,
-    story: narrated === undefined ? [{ step: null, text: unrepeatable }] : shortened(story.steps, storyStepsMax),
+    story: narrated === undefined ? [{ step: null, text: unrepeatable }] : shortenSteps(story.steps, storyStepsMax),
   }
   return { stage, passed: false, failure }
 }

@@ -1,5 +1,5 @@
 /** The file that `skein lab new` writes. With the paper, it must be enough to finish the work. */
-export const starter = `// Your Raft. Fill in each TODO from Figure 2 of the extended Raft paper, "In Search of an Understandable
+export const starterSource = `// Your Raft. Fill in each TODO from Figure 2 of the extended Raft paper, "In Search of an Understandable
 // Consensus Algorithm", and from Figure 13 for snapshots. Then run:
 //
 //   skein lab check THIS_FILE

@@ -1,7 +1,7 @@
 import { format, isDeepStrictEqual } from 'node:util'
-import type { Message } from './actions.js'
+import type { GraderMessage } from './actions.js'
 import type { StoryStep } from './report.js'
-import { clip, show } from './show.js'
+import { clip, formatStudentValue } from './show.js'
 
 const printedLinesMax = 5
 const effectsMax = 8
@@ -60,9 +60,9 @@ export class StoryWriter {
     this.#command = command
   }
 
-  delivery({ from, method, json, name, replyTo, deliveries, isShortened }: Message): void {
+  delivery({ from, method, json, name, replyTo, deliveries, isShortened }: GraderMessage): void {
     const sentIn = this.#stepOf.get((replyTo?.name ?? name).action)
-    const fields = show(JSON.parse(json))
+    const fields = formatStudentValue(JSON.parse(json))
     const again = deliveries > 0 ? 'a copy of ' : ''
     const origin = sentIn === undefined || (replyTo === undefined && sentIn === this.#count) ? '' : ` of step ${sentIn}`
     const what = replyTo === undefined ? `${clip(method, 40)}${origin}` : `reply to the ${clip(method, 40)}${origin}`
@@ -126,7 +126,7 @@ export class StoryWriter {
 }
 
 /** Keeps the beginning, the end, and the steps that lead to the mistake. */
-export function shortened(steps: readonly StoryStep[], stepsMax: number): StoryStep[] {
+export function shortenSteps(steps: readonly StoryStep[], stepsMax: number): StoryStep[] {
   if (steps.length <= stepsMax) return [...steps]
   const mistakeAt = steps.findIndex(({ mistake }) => mistake !== undefined)
   const part = Math.floor(stepsMax / 3)

@@ -1,9 +1,9 @@
 import { Worker } from 'node:worker_threads'
-import { type Job, type JobUpdate, progressSlots } from './job.js'
-import { limits } from './limits.js'
-import { failedWith, type Property, type StageResult, seedsDefault } from './report.js'
+import { progressSlots, type StageJob, type StageJobUpdate } from './job.js'
+import { graderLimits } from './limits.js'
+import { failedWith, type GradedProperty, type StageResult, seedsDefault } from './report.js'
 import { showError } from './show.js'
-import { activities } from './subject.js'
+import { studentActivities } from './student-raft.js'
 
 const pollMs = 25
 
@@ -11,28 +11,28 @@ const pollMs = 25
  * Runs the student's code in a second thread, and enforces the limits on time and memory from this one. This thread stays free,
  * so it also notices when the command has gone.
  */
-export function supervise(program: URL, job: Job): Promise<StageResult> {
+export function supervise(program: URL, job: StageJob): Promise<StageResult> {
   const progress = new Int32Array(new SharedArrayBuffer(16))
-  const resourceLimits = { maxOldGenerationSizeMb: limits.heapMb }
+  const resourceLimits = { maxOldGenerationSizeMb: graderLimits.heapMb }
   const worker = new Worker(program, { workerData: { job, progress }, resourceLimits })
-  const stageCpuMs = limits.stageCpuMs * Math.max(1, job.seeds.count / seedsDefault)
+  const stageCpuMs = graderLimits.stageCpuMs * Math.max(1, job.seeds.count / seedsDefault)
   return new Promise((resolve) => {
     let unshrunk: StageResult | undefined
-    const fail = (property: Property, describe: (location: string) => string): void => {
+    const fail = (property: GradedProperty, describe: (location: string) => string): void => {
       const [seed, server, activity] = [progressSlots.seed, progressSlots.server, progressSlots.activity].map(
         (at) => progress[at],
       )
-      const location = `${activities[activity ?? 0]}${server ? ` on S${server}` : ''}`
+      const location = `${studentActivities[activity ?? 0]}${server ? ` on S${server}` : ''}`
       resolve(unshrunk ?? failedWith(job.stage, { property, message: describe(location) }, seed || null))
     }
     const outOfMemory = (megabytes: number): void =>
       fail('memory', (location) => `more than ${megabytes} MB are in use, in ${location}`)
-    worker.on('message', ({ result, isFinal }: JobUpdate) => {
+    worker.on('message', ({ result, isFinal }: StageJobUpdate) => {
       if (isFinal) resolve(result)
       else unshrunk = result
     })
     worker.on('error', (error: Error & { code?: string }) => {
-      if (error?.code === 'ERR_WORKER_OUT_OF_MEMORY') outOfMemory(limits.heapMb)
+      if (error?.code === 'ERR_WORKER_OUT_OF_MEMORY') outOfMemory(graderLimits.heapMb)
       else fail('error', (location) => `an error was not caught after ${location}: ${showError(error, job.path)}`)
     })
     worker.on('exit', () =>
@@ -46,14 +46,14 @@ export function supervise(program: URL, job: Job): Promise<StageResult> {
       const cpuMs = (user + system) / 1_000
       const number = Atomics.load(progress, progressSlots.calls)
       call = number === call.number && number > 0 ? { ...call, polls: call.polls + 1 } : { number, cpuMs, polls: 0 }
-      if (process.memoryUsage.rss() > limits.processMb * 2 ** 20) outOfMemory(limits.processMb)
-      else if (cpuMs - call.cpuMs > limits.callCpuMs || call.polls * pollMs > limits.callWaitMs) {
+      if (process.memoryUsage.rss() > graderLimits.processMb * 2 ** 20) outOfMemory(graderLimits.processMb)
+      else if (cpuMs - call.cpuMs > graderLimits.callCpuMs || call.polls * pollMs > graderLimits.callWaitMs) {
         // The collector of a nearly full heap is slow enough to reach the limit on time first.
-        if (process.memoryUsage.rss() > limits.heapMb * 2 ** 20) outOfMemory(limits.heapMb)
+        if (process.memoryUsage.rss() > graderLimits.heapMb * 2 ** 20) outOfMemory(graderLimits.heapMb)
         else
           fail(
             'time',
-            (location) => `${location} has not returned within ${limits.callCpuMs / 1_000} s. Is there an endless loop?`,
+            (location) => `${location} has not returned within ${graderLimits.callCpuMs / 1_000} s. Is there an endless loop?`,
           )
       } else if (cpuMs > stageCpuMs) fail('time', () => `the stage has used more than ${stageCpuMs / 1_000} s of processor time`)
     }, pollMs)

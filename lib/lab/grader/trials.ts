@@ -1,7 +1,7 @@
 /** The tests of liveness. Their bounds are multiples of the Raft's own election timeout, so any sensible timeouts pass. */
 import { EventQueue } from '../sim/event-queue.js'
-import type { Action, Message, MessageName, Step } from './actions.js'
-import type { Leadership } from './leaders.js'
+import type { GraderAction, GraderMessage, GraderStep, MessageName } from './actions.js'
+import type { LeaderRecord } from './leaders.js'
 import { isFromLeader } from './rpc.js'
 import type { GraderSimulation } from './simulation.js'
 
@@ -17,10 +17,10 @@ const stableTimeouts = 3
 const pesterTimeouts = 20
 
 /** Carries out any action. Returns false if it was not possible. */
-export function perform(sim: GraderSimulation, action: Action): boolean {
+export function performGraderAction(sim: GraderSimulation, action: GraderAction): boolean {
   if (action.kind !== 'settle' && action.kind !== 'pester' && action.kind !== 'disturb') return sim.take(action)
   let { id } = action
-  const take = (step: Step): boolean => sim.take({ ...step, id: ++id })
+  const take = (step: GraderStep): boolean => sim.take({ ...step, id: ++id })
   if (action.kind === 'settle') settle(sim, action.servers, take)
   else if (action.kind === 'pester') pester(sim, action.message, take)
   else disturb(sim, action.message, take)
@@ -32,7 +32,7 @@ function abridged(sim: GraderSimulation, stepsMax: number, run: () => void): voi
   else sim.story.abridged(stepsMax, run)
 }
 
-function settle(sim: GraderSimulation, ids: readonly number[], take: (step: Step) => boolean): void {
+function settle(sim: GraderSimulation, ids: readonly number[], take: (step: GraderStep) => boolean): void {
   const names = ids.length === sim.ids.length ? 'all servers' : ids.map((id) => `S${id}`).join(', ')
   sim.story?.remark(`From here on, the network between ${names} is healthy, and their clocks run together.`)
   const faultFree = new FaultFreeRun(sim, ids, take)
@@ -53,15 +53,15 @@ function settle(sim: GraderSimulation, ids: readonly number[], take: (step: Step
 class FaultFreeRun {
   readonly #sim: GraderSimulation
   readonly #ids: readonly number[]
-  readonly #take: (step: Step) => boolean
+  readonly #take: (step: GraderStep) => boolean
   /** A number is a server whose timer may be due. */
-  readonly #queue = new EventQueue<Message | number | 'client'>()
+  readonly #queue = new EventQueue<GraderMessage | number | 'client'>()
   readonly #startMs = new Map<number, number>()
   readonly #armedMs = new Map<number, number>()
   readonly #inFlight = new Map<number, number>()
   readonly #firstCommand: number
   #posted: number
-  #leader: Leadership | undefined
+  #leader: LeaderRecord | undefined
   #leaders = 0
   /** When each server first asked for votes. */
   readonly #campaignedMs = new Map<number, number>()
@@ -70,7 +70,7 @@ class FaultFreeRun {
   /** The index of the new command that all servers must apply. */
   #goal: number | undefined
 
-  constructor(sim: GraderSimulation, ids: readonly number[], take: (step: Step) => boolean) {
+  constructor(sim: GraderSimulation, ids: readonly number[], take: (step: GraderStep) => boolean) {
     this.#sim = sim
     this.#ids = ids
     this.#take = take
@@ -87,7 +87,7 @@ class FaultFreeRun {
     for (const id of this.#ids) this.#arm(id)
     queue.after(0, 'client')
     while (queue.now < deadlineMs) {
-      const event = queue.next() as Message | number | 'client'
+      const event = queue.next() as GraderMessage | number | 'client'
       if (typeof event === 'number') {
         if (this.#armedMs.get(event) === queue.now) this.#armedMs.delete(event)
         this.#step(event, { kind: 'wait', server: event, isSkippable: true })
@@ -106,11 +106,11 @@ class FaultFreeRun {
     return this.#leaders === 0 && this.#campaignedMs.size === this.#ids.length && new Set(this.#campaignedMs.values()).size === 1
   }
 
-  #step(id: number, step: Step): void {
+  #step(id: number, step: GraderStep): void {
     const { messages } = this.#sim
     this.#take({ ...step, atMs: (this.#startMs.get(id) as number) + this.#queue.now })
     for (; this.#posted < messages.length; this.#posted++) {
-      const message = messages[this.#posted] as Message
+      const message = messages[this.#posted] as GraderMessage
       if (message.rpc.kind === 'requestVote' && message.replyTo === undefined && !this.#campaignedMs.has(id))
         this.#campaignedMs.set(id, this.#queue.now)
       if (!this.#startMs.has(message.to)) continue
@@ -120,7 +120,7 @@ class FaultFreeRun {
     this.#arm(id)
   }
 
-  #count({ from, to }: Message, change: number): number {
+  #count({ from, to }: GraderMessage, change: number): number {
     const count = (this.#inFlight.get(from * 8 + to) ?? 0) + change
     this.#inFlight.set(from * 8 + to, count)
     return count
@@ -179,7 +179,7 @@ class FaultFreeRun {
   }
 }
 
-function pester(sim: GraderSimulation, name: MessageName, take: (step: Step) => boolean): void {
+function pester(sim: GraderSimulation, name: MessageName, take: (step: GraderStep) => boolean): void {
   const message = sim.find(name)
   if (message === undefined || message.isAccepting) return
   const { to, rpc, replyTo } = message
@@ -203,7 +203,7 @@ function pester(sim: GraderSimulation, name: MessageName, take: (step: Step) => 
   sim.violations.end('election-timeout', text, candidateTerm === term ? undefined : advice)
 }
 
-function disturb(sim: GraderSimulation, name: MessageName, take: (step: Step) => boolean): void {
+function disturb(sim: GraderSimulation, name: MessageName, take: (step: GraderStep) => boolean): void {
   const message = sim.find(name)
   const leader = sim.checker.leaderAmong(sim.ids)
   if (message === undefined || leader?.id !== message.to || message.term > leader.term) return

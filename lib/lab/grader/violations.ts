@@ -1,4 +1,4 @@
-import type { Property, RuleViolation } from './report.js'
+import type { GradedProperty, RuleViolation } from './report.js'
 
 /** Unwinds the student's code and the scenario. One instance serves all runs, because a stack trace is costly. */
 export const runEnded = new Error('the grader has ended this run')
@@ -20,12 +20,12 @@ export class RunViolations {
   }
 
   /** @param advice Give it only if the run points at one cause. Advice for another mistake is worse than none. */
-  brokeRule(property: Property, message: string, advice?: string): void {
+  brokeRule(property: GradedProperty, message: string, advice?: string): void {
     if (this.#endsAtMistake) this.end(property, message, advice)
     this.mistake ??= { property, message: this.#advised(message, advice) }
   }
 
-  end(property: Property, message: string, advice?: string): never {
+  end(property: GradedProperty, message: string, advice?: string): never {
     // After a broken rule, the damage needs no cause of its own.
     this.ending ??= { property, message: this.mistake === undefined ? this.#advised(message, advice) : message }
     throw runEnded

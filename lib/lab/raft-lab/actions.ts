@@ -1,16 +1,16 @@
 /** What each verb of a script does to the cluster. An action that is impossible leaves an annotation with the reason. */
 import { randomBelow } from '../../base/random.js'
 import type { LabCluster } from './cluster.js'
-import { type Marks, namesOf } from './explain.js'
-import { type Action, type ScriptVerb, serversMax, serversMin } from './link.js'
-import { delayMs, type Flight } from './network.js'
-import { diskMs, electionTick, type Server } from './server.js'
+import { type ExplanationFlags, namesOf } from './explain.js'
+import { type LabAction, type ScriptVerb, serversMax, serversMin } from './link.js'
+import { delayMs, type InFlightMessage } from './network.js'
+import { diskMs, electionTick, type LabServer } from './server.js'
 
 type Handler = (cluster: LabCluster, ...args: number[]) => void
 
 const encoder = new TextEncoder()
 
-export function perform(cluster: LabCluster, { verb, args }: Action): void {
+export function performLabAction(cluster: LabCluster, { verb, args }: LabAction): void {
   handlers[verb](cluster, ...args)
 }
 
@@ -99,13 +99,13 @@ const handlers: Record<ScriptVerb, Handler> = {
 }
 
 function losingMemory(how: 'crash' | 'restart' | 'wipe') {
-  return (server: Server, { client }: LabCluster): void => {
+  return (server: LabServer, { client }: LabCluster): void => {
     server[how]()
     client.abandon(server.id)
   }
 }
 
-function read(server: Server, cluster: LabCluster): void {
+function read(server: LabServer, cluster: LabCluster): void {
   const { raft } = server.node
   const request = cluster.client.send(server.id, 'read')
   const who = `S${server.id}`
@@ -120,7 +120,7 @@ function read(server: Server, cluster: LabCluster): void {
   cluster.drive(server, (node) => node.readIndex(encoder.encode(`${request.id}`)))
 }
 
-function onServer(label: string, action: (server: Server, cluster: LabCluster) => void, marks?: Marks): Handler {
+function onServer(label: string, action: (server: LabServer, cluster: LabCluster) => void, marks?: ExplanationFlags): Handler {
   return (cluster, id) => {
     const server = cluster.servers.get(id)
     if (server === undefined) cluster.annotate(`There is no server S${id}.`)
@@ -131,14 +131,14 @@ function onServer(label: string, action: (server: Server, cluster: LabCluster) =
   }
 }
 
-function onRunning(label: string, action: (server: Server, cluster: LabCluster) => void): Handler {
+function onRunning(label: string, action: (server: LabServer, cluster: LabCluster) => void): Handler {
   return (cluster, id) => {
     if (cluster.servers.get(id)?.power === 'up') onServer(label, action)(cluster, id)
     else cluster.annotate(`S${id} is not running.`)
   }
 }
 
-function onFlight(label: string, action: (flight: Flight, cluster: LabCluster) => void): Handler {
+function onFlight(label: string, action: (flight: InFlightMessage, cluster: LabCluster) => void): Handler {
   return (cluster, id) => {
     const flight = cluster.network.flights.get(id)
     cluster.annotate(`Message ${id} is ${flight === undefined ? 'not under way' : label}.`)

@@ -1,9 +1,9 @@
 import { type ScriptVerb, scriptVerbs } from './link.js'
-import type { Property } from './safety.js'
+import type { SafetyProperty } from './safety.js'
 
 /** All given conditions must hold at the same moment. The counts are minimums. */
-export interface Goal {
-  readonly break?: Property
+export interface ChallengeGoal {
+  readonly break?: SafetyProperty
   /** This server runs and leads, and no running leader has a higher term. */
   readonly leader?: number
   /** Servers that believe that they lead. */
@@ -27,7 +27,7 @@ export interface Challenge {
   readonly verbs: readonly ScriptVerb[]
   /** The goal must be met by this time of the run. */
   readonly withinMs: number
-  readonly goal: Goal
+  readonly goal: ChallengeGoal
 }
 
 /** An erased disk breaks Raft whatever rules are on, so a challenge has to allow it by name. */

@@ -1,10 +1,10 @@
 /** Decides whether a link solves a challenge. The link is replayed, and nothing that it claims is trusted. */
 
 import { actionLabels } from './action-labels.js'
-import type { Challenge, Goal } from './challenges.js'
+import type { Challenge, ChallengeGoal } from './challenges.js'
 import type { LabCluster } from './cluster.js'
 import { builtInCourse, type Course } from './course.js'
-import { formatScript, fragmentOf, type Link, parseLink, seconds, settingFields, stepMs } from './link.js'
+import { formatLabSeconds, formatScript, fragmentOf, type LabLink, parseLink, settingFields, stepMs } from './link.js'
 import { brokenText } from './safety.js'
 import { Timeline } from './timeline.js'
 
@@ -25,7 +25,7 @@ export interface ChallengeResult {
  * @param challengeId The challenge that was assigned. By default it is the one that the link names.
  */
 export function checkLink(address: string, course: Course = builtInCourse, challengeId?: string): ChallengeResult {
-  let link: Link
+  let link: LabLink
   try {
     link = parseLink(fragmentOf(linkIn(address)))
   } catch (error) {
@@ -49,7 +49,7 @@ function linkIn(text: string): string {
 }
 
 /** Replays until the goal is met or the challenge's time is over, whatever moment the link shows. */
-export function evaluateChallenge(link: Link, challenge: Challenge): ChallengeResult {
+export function evaluateChallenge(link: LabLink, challenge: Challenge): ChallengeResult {
   const { id, title, actionsMax, withinMs, goal } = challenge
   const start = parseLink(challenge.link)
   const info = { challenge: { id, title, actionsMax }, actions: Math.max(0, link.script.length - start.script.length) }
@@ -59,23 +59,27 @@ export function evaluateChallenge(link: Link, challenge: Challenge): ChallengeRe
   const { cluster } = timeline
   while (!isMet(goal, cluster)) {
     if (cluster.nowMs >= withinMs || timeline.isOver)
-      return { outcome: 'unsolved', reason: `The goal is not met by ${seconds(cluster.nowMs)}: ${goalText(goal)}.`, ...info }
+      return {
+        outcome: 'unsolved',
+        reason: `The goal is not met by ${formatLabSeconds(cluster.nowMs)}: ${goalText(goal)}.`,
+        ...info,
+      }
     timeline.seek(cluster.nowMs + stepMs)
   }
   const how = (goal.break && cluster.safety.broken.get(goal.break)) ?? `The goal is met: ${goalText(goal)}.`
-  const reason = `Solved at ${seconds(cluster.nowMs)} with ${info.actions} of ${actionsMax} actions. ${how}`
+  const reason = `Solved at ${formatLabSeconds(cluster.nowMs)} with ${info.actions} of ${actionsMax} actions. ${how}`
   return { outcome: 'solved', reason, ...info, solvedAtMs: cluster.nowMs }
 }
 
 /** The first way in which the link leaves the terms of the challenge. */
-export function findFoul(link: Link, start: Link, { verbs, actionsMax }: Challenge): string | undefined {
+export function findFoul(link: LabLink, start: LabLink, { verbs, actionsMax }: Challenge): string | undefined {
   const [got, expected] = [settingFields(link), settingFields(start)]
   for (const [name, value] of Object.entries(expected))
     if (got[name] !== value) return `The challenge is played with ${name}=${value}, but the link has ${name}=${got[name]}.`
   const own = link.script.slice(start.script.length)
   const hasOpening = formatScript(link.script.slice(0, start.script.length)) === formatScript(start.script)
   if (!hasOpening || own.some(({ atMs }) => atMs < start.atMs))
-    return `The run must keep the challenge's opening, and your actions begin at ${seconds(start.atMs)}.`
+    return `The run must keep the challenge's opening, and your actions begin at ${formatLabSeconds(start.atMs)}.`
   const forbidden = own.find(({ verb }) => !verbs.includes(verb))
   if (forbidden !== undefined)
     return `The challenge does not allow the action "${forbidden.verb}" (${actionLabels[forbidden.verb]}).`
@@ -83,7 +87,7 @@ export function findFoul(link: Link, start: Link, { verbs, actionsMax }: Challen
   return undefined
 }
 
-export function goalText(goal: Goal): string {
+export function goalText(goal: ChallengeGoal): string {
   const parts = [
     goal.break && brokenText(goal.break),
     goal.leader && `S${goal.leader} leads`,
@@ -95,7 +99,7 @@ export function goalText(goal: Goal): string {
   return parts.filter(Boolean).join(', and ')
 }
 
-function isMet(goal: Goal, { servers, leader, safety, client, deleters }: LabCluster): boolean {
+function isMet(goal: ChallengeGoal, { servers, leader, safety, client, deleters }: LabCluster): boolean {
   const leaders = [...servers.values()].filter(({ node }) => node.raft.state === 'StateLeader')
   return (
     (goal.break === undefined || safety.broken.has(goal.break)) &&

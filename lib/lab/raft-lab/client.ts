@@ -1,6 +1,6 @@
 import type { Explanation } from './explain.js'
-import type { Safety } from './safety.js'
-import { type Cell, type ConfirmedRead, commonLength, isWrite, type ServerView } from './server.js'
+import type { SafetyChecker } from './safety.js'
+import { type ConfirmedRead, commonLength, isWrite, type LogCell, type ServerView } from './server.js'
 
 /** A write with its position in the log. */
 interface Written {
@@ -8,7 +8,7 @@ interface Written {
   readonly text: string
 }
 
-export interface Request {
+export interface LabRequest {
   readonly id: number
   readonly server: number
   /** Such as `x=1`. Undefined for a read. */
@@ -22,15 +22,15 @@ export interface Request {
 }
 
 /** The client of a run. It only watches the servers: it sends nothing over the lines, so it never changes the run. */
-export class Client {
-  readonly requests: Request[] = []
-  readonly #safety: Safety
-  readonly #waiting = new Map<number, Set<Request>>()
-  readonly #writes = new Map<string, Request>()
-  readonly #lastApplied = new Map<number, readonly Cell[]>()
+export class LabClient {
+  readonly requests: LabRequest[] = []
+  readonly #safety: SafetyChecker
+  readonly #waiting = new Map<number, Set<LabRequest>>()
+  readonly #writes = new Map<string, LabRequest>()
+  readonly #lastApplied = new Map<number, readonly LogCell[]>()
   #known: Written | undefined
 
-  constructor(safety: Safety) {
+  constructor(safety: SafetyChecker) {
     this.#safety = safety
   }
 
@@ -38,20 +38,27 @@ export class Client {
     return this.requests.filter(({ write, state }) => write !== undefined && state === 'answered').length
   }
 
-  waitingAt(server: number): Request[] {
+  waitingAt(server: number): LabRequest[] {
     return [...(this.#waiting.get(server) ?? [])]
   }
 
-  send(server: number, kind: 'write' | 'read'): Request {
+  send(server: number, kind: 'write' | 'read'): LabRequest {
     const write = kind === 'write' ? `x=${this.#writes.size + 1}` : undefined
-    const request: Request = { id: this.requests.length, server, write, known: this.#known, state: 'waiting', answer: 'waiting' }
+    const request: LabRequest = {
+      id: this.requests.length,
+      server,
+      write,
+      known: this.#known,
+      state: 'waiting',
+      answer: 'waiting',
+    }
     this.requests.push(request)
     if (write !== undefined) this.#writes.set(write, request)
-    this.#waiting.set(server, (this.#waiting.get(server) ?? new Set<Request>()).add(request))
+    this.#waiting.set(server, (this.#waiting.get(server) ?? new Set<LabRequest>()).add(request))
     return request
   }
 
-  fail(request: Request, response: string): void {
+  fail(request: LabRequest, response: string): void {
     this.#end(request, 'failed', response)
   }
 
@@ -111,7 +118,7 @@ export class Client {
     if (written.index > (this.#known?.index ?? 0)) this.#known = written
   }
 
-  #end(request: Request, state: Request['state'], response: string): void {
+  #end(request: LabRequest, state: LabRequest['state'], response: string): void {
     request.state = state
     request.answer = response
     this.#waiting.get(request.server)?.delete(request)

@@ -1,14 +1,14 @@
 import { SkeinBug } from '../../base/assert.js'
 import { type Random, seededRandom } from '../../base/random.js'
 import { isRaftError, type Message, RaftError, type RawNode } from '../../raft/core/index.js'
-import { Client } from './client.js'
-import { explain, type Marks } from './explain.js'
-import { type Settings, stepMs } from './link.js'
-import { type Flight, Network } from './network.js'
-import { type Property, Safety } from './safety.js'
-import { commonLength, isWrite, Server, type ServerView } from './server.js'
+import { LabClient } from './client.js'
+import { type ExplanationFlags, explainDecision } from './explain.js'
+import { type LabSettings, stepMs } from './link.js'
+import { type InFlightMessage, LabNetwork } from './network.js'
+import { SafetyChecker, type SafetyProperty } from './safety.js'
+import { commonLength, isWrite, LabServer, type ServerView } from './server.js'
 
-export interface Annotation extends Marks {
+export interface Annotation extends ExplanationFlags {
   readonly atMs: number
   readonly text: string
   /** As in an `Explanation`. Actions of the user have none. */
@@ -17,7 +17,7 @@ export interface Annotation extends Marks {
 
 export interface Violation {
   readonly atMs: number
-  readonly property: Property
+  readonly property: SafetyProperty
   readonly how: string
   /** The latest decision before the violation that Raft forbids. */
   readonly cause: string | undefined
@@ -25,10 +25,10 @@ export interface Violation {
 
 /** Servers, network and clock of one run. The same settings and actions always give the same run. */
 export class LabCluster {
-  readonly servers = new Map<number, Server>()
-  readonly network = new Network()
-  readonly safety = new Safety()
-  readonly client = new Client(this.safety)
+  readonly servers = new Map<number, LabServer>()
+  readonly network = new LabNetwork()
+  readonly safety = new SafetyChecker()
+  readonly client = new LabClient(this.safety)
   readonly violations: Violation[] = []
   /** The servers that have deleted a client's write from their log. */
   readonly deleters = new Set<number>()
@@ -36,27 +36,27 @@ export class LabCluster {
   /** The times at which a message arrived or an annotation was made, ascending. Stepping stops at these times. */
   readonly eventTimes = [0]
   readonly random: Random
-  readonly settings: Settings
+  readonly settings: LabSettings
   nowMs = 0
   /** While true, a server campaigns only when it is told to. */
   areTimersHeld = false
   #lastId = 0
 
-  constructor(settings: Settings) {
+  constructor(settings: LabSettings) {
     this.settings = settings
     this.random = seededRandom(settings.seed)
     while (this.servers.size < settings.servers) this.addServer()
   }
 
   /** The running leader with the highest term. */
-  get leader(): Server | undefined {
+  get leader(): LabServer | undefined {
     const leaders = [...this.servers.values()].filter(({ power, node }) => power === 'up' && node.raft.state === 'StateLeader')
     return leaders.sort((a, b) => b.node.raft.term - a.node.raft.term)[0]
   }
 
   addServer(): number {
     const id = ++this.#lastId
-    this.servers.set(id, new Server(id, this.settings, this.random))
+    this.servers.set(id, new LabServer(id, this.settings, this.random))
     return id
   }
 
@@ -67,7 +67,7 @@ export class LabCluster {
   }
 
   /** Gives a server's core one input. Then carries out, checks and explains what the core decided. Returns false if the core refused. */
-  drive(server: Server, input: (node: RawNode) => void, received?: Message): boolean {
+  drive(server: LabServer, input: (node: RawNode) => void, received?: Message): boolean {
     if (server.power === 'crashed') return false
     const was = server.view()
     try {
@@ -76,7 +76,8 @@ export class LabCluster {
       for (const message of server.drain(this.nowMs)) this.network.send(message, this.nowMs)
       const now = server.view()
       this.safety.observe(was, now)
-      for (const explanation of explain({ was, now, received, reply, off: this.settings.off })) this.annotate(...explanation)
+      for (const explanation of explainDecision({ was, now, received, reply, off: this.settings.off }))
+        this.annotate(...explanation)
       for (const explanation of this.client.observe(was, now, server.confirmedReads.splice(0))) this.annotate(...explanation)
       this.#recordViolations()
       if (now.log !== was.log && was.log.slice(commonLength(was.log, now.log)).some(isWrite)) this.deleters.add(now.id)
@@ -89,17 +90,17 @@ export class LabCluster {
   }
 
   /** Takes a message off the network. The sender of a snapshot must learn that the transfer has ended, or it would wait forever. */
-  endFlight({ id, message }: Flight, outcome: 'delivered' | 'lost'): void {
+  endFlight({ id, message }: InFlightMessage, outcome: 'delivered' | 'lost'): void {
     this.network.flights.delete(id)
     if (message.type === 'MsgSnap') this.servers.get(message.from)?.node.reportSnapshot(message.to, outcome === 'delivered')
   }
 
-  annotate(text: string, section?: string, marks?: Marks): void {
+  annotate(text: string, section?: string, marks?: ExplanationFlags): void {
     this.annotations.push({ atMs: this.nowMs, text, section, isKey: section === undefined, ...marks })
     this.#markEvent()
   }
 
-  #stepServer(server: Server): void {
+  #stepServer(server: LabServer): void {
     for (const message of server.finishWrites(this.nowMs)) {
       if (message.to === server.id) this.drive(server, (node) => node.step(message), message)
       else this.network.send(message, this.nowMs)
@@ -109,7 +110,7 @@ export class LabCluster {
     this.drive(server, (node) => node.tick())
   }
 
-  #arrive(flight: Flight): void {
+  #arrive(flight: InFlightMessage): void {
     const { message } = flight
     const server = this.servers.get(message.to)
     this.#markEvent()
@@ -149,7 +150,7 @@ export class LabCluster {
     }
   }
 
-  #handleRejection(server: Server, error: unknown): void {
+  #handleRejection(server: LabServer, error: unknown): void {
     if (isRaftError(error, 'ERR_STEP_PEER_NOT_FOUND'))
       this.annotate(`S${server.id} ignores a reply from a non-member.`, 'thesis §4.1')
     else if (isRaftError(error, 'ERR_PROPOSAL_DROPPED'))

@@ -2,24 +2,24 @@
 import { open } from 'node:fs/promises'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { decodeText } from '../../base/text/decode-text.js'
-import { type Challenge, challengeDefaults, type Goal } from './challenges.js'
+import { type Challenge, type ChallengeGoal, challengeDefaults } from './challenges.js'
 import { evaluateChallenge } from './check-link.js'
 import { builtInCourse, type Course } from './course.js'
-import type { Lesson, Telling } from './lessons.js'
+import type { Lesson, LessonRun } from './lessons.js'
 import {
   actionsMax,
   formatLink,
   fragmentOf,
   idForm,
-  type Link,
+  type LabLink,
   parseLink,
   runMaxMs,
   scriptVerbs,
   serversMax,
   stepMs,
 } from './link.js'
-import { ruleNames, rules, switched } from './rules.js'
-import { type Property, properties } from './safety.js'
+import { raftRules, ruleNames, toggleRule } from './rules.js'
+import { type SafetyProperty, safetyProperties } from './safety.js'
 import { parseYaml, type YamlValue } from './yaml-value.js'
 
 const fileBytesMax = 256 * 1024
@@ -89,8 +89,8 @@ function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
     }
     return { atMs, caption: moment.required('caption').text(charactersMax.text), only }
   })
-  const telling = (state: 'on' | 'off'): Telling => ({
-    link: formatLink(rule === undefined ? link : { ...link, off: switched(link.off, rule, state) }),
+  const telling = (state: 'on' | 'off'): LessonRun => ({
+    link: formatLink(rule === undefined ? link : { ...link, off: toggleRule(link.off, rule, state) }),
     hasRule: state === 'on',
     story: required('story').text(charactersMax.text),
     endMs,
@@ -108,7 +108,7 @@ function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
     question: optional('question')?.text(charactersMax.text) ?? '',
     answer: optional('answer')?.text(charactersMax.text) ?? '',
     ...telling(startsOff ? 'off' : 'on'),
-    ...(rule !== undefined && { rule: rules[rule].title, contrast: telling(startsOff ? 'on' : 'off') }),
+    ...(rule !== undefined && { rule: raftRules[rule].title, contrast: telling(startsOff ? 'on' : 'off') }),
   }
 }
 
@@ -148,15 +148,15 @@ function readChallenge(value: YamlValue, earlier: readonly Challenge[]): Challen
   return challenge
 }
 
-function readGoal(value: YamlValue): Goal {
+function readGoal(value: YamlValue): ChallengeGoal {
   const countsMax = { leader: actionsMax, leaders: serversMax, term: 1000, confirmed: actionsMax, deleted: serversMax }
   const { optional } = value.fields(['break', ...Object.keys(countsMax)])
   const conditions = [
-    ['break', optional('break')?.oneOf(Object.keys(properties) as Property[])],
+    ['break', optional('break')?.oneOf(Object.keys(safetyProperties) as SafetyProperty[])],
     ...Object.entries(countsMax).map(([key, max]) => [key, optional(key)?.integer(1, max)]),
   ].filter(([, wanted]) => wanted !== undefined)
   if (conditions.length === 0) value.reject('expected at least one condition, such as `break: Election Safety`')
-  return Object.fromEntries(conditions) as Goal
+  return Object.fromEntries(conditions) as ChallengeGoal
 }
 
 function readId(value: YamlValue, earlier: readonly { readonly id: string }[]): string {
@@ -166,7 +166,7 @@ function readId(value: YamlValue, earlier: readonly { readonly id: string }[]): 
   return id
 }
 
-function readLink(value: YamlValue): Link {
+function readLink(value: YamlValue): LabLink {
   const text = value.text(fileBytesMax, 'put a link in quotes, because # begins a comment')
   if (!/^#|[#&](seed|servers|script)=/.test(text)) value.reject('expected a link of the lab, such as "#seed=1&servers=3"')
   try {

@@ -1,6 +1,6 @@
 import { type Challenge, challenges } from './challenges.js'
 import { type Lesson, lessons } from './lessons.js'
-import { type Link, parseLink } from './link.js'
+import { type LabLink, parseLink } from './link.js'
 
 /** Plain data, which travels into the page as JSON. */
 export interface Course {
@@ -15,7 +15,7 @@ export const builtInCourse: Course = { lessons, challenges }
  * lesson or challenge.
  * @throws {RangeError}
  */
-export function resolveLink(fragment: string, course: Course): Link {
+export function resolveLink(fragment: string, course: Course): LabLink {
   const link = parseLink(fragment)
   const fields = new URLSearchParams(fragment.replace(/^#/, ''))
   if (['seed', 'servers', 'script'].some((name) => fields.has(name))) return link

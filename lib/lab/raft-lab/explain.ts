@@ -1,31 +1,31 @@
 /** Puts the core's decisions into words. The outcome always comes from the core; this file only names the rule behind it. */
 import type { Message } from '../../raft/core/index.js'
-import type { Departure } from './departures.js'
-import type { Rule } from './rules.js'
+import type { RaftRule } from './rules.js'
 import { commonLength, type ServerView } from './server.js'
+import type { ThesisDeviation } from './thesis-deviations.js'
 
-export interface Marks {
+export interface ExplanationFlags {
   /** The presenting mode pauses here, unless a lesson has captions of its own. */
   readonly isKey?: boolean
   /** Raft forbids this decision. It was possible because the rule is off, or because a disk was erased. */
-  readonly breach?: Rule | 'disk'
-  readonly departure?: Departure
+  readonly breach?: RaftRule | 'disk'
+  readonly departure?: ThesisDeviation
 }
 
 /** A sentence, and its section in the extended Raft paper, such as `§5.2`. What the paper lacks is cited as `thesis §9.6`. */
-export type Explanation = readonly [text: string, section: string, marks?: Marks]
+export type Explanation = readonly [text: string, section: string, marks?: ExplanationFlags]
 
-export interface Decision {
+export interface CoreDecision {
   readonly was: ServerView
   readonly now: ServerView
   readonly received: Message | undefined
   readonly reply: Message | undefined
-  readonly off: readonly Rule[]
+  readonly off: readonly RaftRule[]
 }
 
-const key: Marks = { isKey: true }
+const key: ExplanationFlags = { isKey: true }
 
-export function* explain(decision: Decision): Generator<Explanation> {
+export function* explainDecision(decision: CoreDecision): Generator<Explanation> {
   yield* explainRole(decision)
   if (decision.received !== undefined) yield* explainReply(decision, decision.received)
   yield* explainLog(decision)
@@ -37,7 +37,7 @@ export function namesOf(ids: readonly number[]): string {
   return ids.map((id) => `S${id}`).join(', ')
 }
 
-function* explainRole({ was, now, received, reply }: Decision): Generator<Explanation> {
+function* explainRole({ was, now, received, reply }: CoreDecision): Generator<Explanation> {
   const who = `S${now.id}`
   if (reply?.type === 'MsgPreVoteResp' && reply.to === now.id)
     yield [`${who} times out and asks whether it could win, without raising its term.`, 'thesis §9.6']
@@ -62,7 +62,7 @@ function* explainRole({ was, now, received, reply }: Decision): Generator<Explan
   }
 }
 
-function* explainReply(decision: Decision, { type, from, term, index, logTerm }: Message): Generator<Explanation> {
+function* explainReply(decision: CoreDecision, { type, from, term, index, logTerm }: Message): Generator<Explanation> {
   const { was, now, reply, off } = decision
   const who = `S${now.id}`
   if (from === now.id || type === 'MsgStorageAppendResp') return
@@ -77,7 +77,7 @@ function* explainReply(decision: Decision, { type, from, term, index, logTerm }:
     yield [`${who} rejects the append: it has no entry ${index} of term ${logTerm}. S${from} must try an earlier index.`, '§5.3']
 }
 
-function explainVote({ was, now, reply, off }: Decision, { type, from, term, index, logTerm }: Message): Explanation {
+function explainVote({ was, now, reply, off }: CoreDecision, { type, from, term, index, logTerm }: Message): Explanation {
   const [who, vote] = [`S${now.id}`, type === 'MsgVote' ? 'vote' : 'pre-vote']
   if (reply === undefined) return [`${who} ignores the request of S${from}: the leader is still active.`, 'thesis §4.2.3']
   const ahead = howLogIsAhead(now, index, logTerm)
@@ -102,7 +102,7 @@ function howLogIsAhead({ log }: ServerView, index: number, logTerm: number): str
   return lastTerm === logTerm && log.length > index ? `its own log is longer (${log.length} > ${index})` : undefined
 }
 
-function* explainLog({ was, now, received }: Decision): Generator<Explanation> {
+function* explainLog({ was, now, received }: CoreDecision): Generator<Explanation> {
   if (now.log === was.log) return
   const who = `S${now.id}`
   if (received?.type === 'MsgSnap') {
@@ -118,11 +118,11 @@ function* explainLog({ was, now, received }: Decision): Generator<Explanation> {
   else yield [`${appends}, to have an entry of its own term to commit.`, '§8']
 }
 
-function* explainCommit(decision: Decision): Generator<Explanation> {
+function* explainCommit(decision: CoreDecision): Generator<Explanation> {
   const { was, now, received } = decision
   const who = `S${now.id}`
   if (now.commit > was.commit) {
-    const marks: Marks = received?.type.endsWith('VoteResp') ? { departure: 'commitByVote' } : {}
+    const marks: ExplanationFlags = received?.type.endsWith('VoteResp') ? { departure: 'commitByVote' } : {}
     if (was.role === 'leader' && now.term === was.term) yield explainLeadersCommit(decision)
     else yield [`${who} learns of the commit and may apply ${span(was.commit, now.commit)}.`, '§5.3', marks]
   } else if (now.majorityIndex > Math.max(was.majorityIndex, now.commit)) {
@@ -132,7 +132,7 @@ function* explainCommit(decision: Decision): Generator<Explanation> {
     yield [`${who} now needs ${majorityOf(now)} among ${namesOf(now.conf.voters)}.`, 'thesis §4.1', key]
 }
 
-function explainLeadersCommit({ was, now, off }: Decision): Explanation {
+function explainLeadersCommit({ was, now, off }: CoreDecision): Explanation {
   const commits = `S${now.id} commits ${span(was.commit, now.commit)}`
   const { term } = now.log[now.commit - 1]!
   if (off.includes('majority') && now.majorityIndex < now.commit)
@@ -140,11 +140,11 @@ function explainLeadersCommit({ was, now, off }: Decision): Explanation {
   if (term < now.term)
     return [`${commits} by counting copies, although it is from the older term ${term}.`, '§5.4.2', { breach: 'current-term' }]
   const changesVoters = now.log.slice(was.commit, now.commit).some(({ text }) => /^(voter|remove)/.test(text))
-  const marks: Marks = changesVoters ? { ...key, departure: 'members' } : key
+  const marks: ExplanationFlags = changesVoters ? { ...key, departure: 'members' } : key
   return [`${commits}: ${majorityOf(was)} has entry ${now.commit} on disk.`, '§5.3', marks]
 }
 
-function* explainRead({ was, now, off }: Decision): Generator<Explanation> {
+function* explainRead({ was, now, off }: CoreDecision): Generator<Explanation> {
   if (now.readsServed === was.readsServed) return
   if (!off.includes('quorum-read')) yield [`S${now.id} may answer the read: a majority confirmed the leader.`, '§8']
   else yield [`S${now.id} serves the read, although no majority has confirmed the leader.`, '§8', { breach: 'quorum-read' }]

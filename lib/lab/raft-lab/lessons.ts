@@ -1,8 +1,8 @@
 import { type Caption, captions } from './captions.js'
-import { rules } from './rules.js'
+import { raftRules } from './rules.js'
 
 /** One run of a lesson, with or without the lesson's rule. */
-export interface Telling {
+export interface LessonRun {
   readonly link: string
   readonly hasRule: boolean
   readonly story: string
@@ -12,7 +12,7 @@ export interface Telling {
   readonly moments: readonly Caption[]
 }
 
-export interface Lesson extends Telling {
+export interface Lesson extends LessonRun {
   readonly id: string
   readonly title: string
   /** The moment of the run that the question and the answer speak of. */
@@ -22,10 +22,10 @@ export interface Lesson extends Telling {
   /** The name of the rule that the lesson is about. */
   readonly rule?: string
   /** The other run: without the rule if the lesson has it, and with the rule otherwise. */
-  readonly contrast?: Telling
+  readonly contrast?: LessonRun
 }
 
-type Run = Pick<Telling, 'link' | 'endMs' | 'story'>
+type Run = Pick<LessonRun, 'link' | 'endMs' | 'story'>
 type Outline = Omit<Lesson, 'hasRule' | 'moments' | 'contrast'> & { readonly hasRule?: boolean; readonly contrast?: Run }
 
 const outlines: readonly Outline[] = [
@@ -51,7 +51,7 @@ const outlines: readonly Outline[] = [
     question: 'S1 and S2 both have x=2 on disk. Why is that not enough?',
     answer:
       'S1 cannot tell a crash from a partition. The other three could elect a leader that never saw x=2. Any two majorities share a server, so every election involves a server that has each committed entry (§5.3, §5.4).',
-    rule: rules.majority.title,
+    rule: raftRules.majority.title,
     contrast: {
       link: '#seed=1&servers=5&script=0:timeout:1,400:crash:4,400:crash:5,450:propose:1,800:crash:3,850:propose:1,1000:crash:1,1000:crash:2,1000:restart:3,1000:restart:4,1000:restart:5,1100:timeout:3&off=majority&at=350&lesson=1',
       endMs: 1240,
@@ -69,7 +69,7 @@ const outlines: readonly Outline[] = [
     question: 'What would happen if every server used the same timeout?',
     answer:
       'The candidates would time out together again and could split the vote forever. With random timeouts, one server usually collects its votes before another starts (§5.2).',
-    rule: rules['random-timeouts'].title,
+    rule: raftRules['random-timeouts'].title,
     contrast: {
       link: '#seed=1&servers=4&script=&off=random-timeouts&at=50&lesson=2',
       endMs: 1560,
@@ -87,7 +87,7 @@ const outlines: readonly Outline[] = [
     question: 'Two servers lead at once. Why does Election Safety hold, and what happens to x=1?',
     answer:
       'They lead different terms, and only S3 can reach a majority. S1 steps down when it sees term 2. Its x=1 was never committed or confirmed to the client, and is overwritten (§5.1, §5.3).',
-    rule: rules['term-check'].title,
+    rule: raftRules['term-check'].title,
     contrast: {
       link: '#seed=1&servers=5&script=0:timeout:1,400:split:1:2,450:propose:1,600:timeout:3,740:heal,740:split:3&off=term-check&at=350&lesson=3',
       endMs: 1090,
@@ -105,7 +105,7 @@ const outlines: readonly Outline[] = [
     question: 'S3 has the highest term. Why does S2 refuse to vote for it?',
     answer:
       'A voter compares the last entries of both logs, first by term and then by index. S3 lacks the committed x=1 and would overwrite it as leader (§5.4.1).',
-    rule: rules['up-to-date'].title,
+    rule: raftRules['up-to-date'].title,
     contrast: {
       link: '#seed=1&servers=3&script=0:timeout:1,400:crash:3,450:propose:1,800:crash:1,800:restart:3,900:timeout:3,1200:timeout:2&off=up-to-date&at=350&lesson=4',
       endMs: 1100,
@@ -141,7 +141,7 @@ const outlines: readonly Outline[] = [
     question: 'A read changes nothing. Why does S1 not answer from its own state?',
     answer:
       'The answer would miss x=1, a write that has already completed. A leader first confirms with a round of heartbeats that a majority still follows it (§8).',
-    rule: rules['quorum-read'].title,
+    rule: raftRules['quorum-read'].title,
     contrast: {
       link: '#seed=1&servers=3&script=0:timeout:1,400:split:1,500:timeout:2,750:propose:2,1000:read:1,1000:read:2&off=quorum-read&at=350&lesson=6',
       endMs: 1000,
@@ -175,7 +175,7 @@ const outlines: readonly Outline[] = [
     question: 'Why does a snapshot record the index and term of its last entry?',
     answer:
       'The next append names the entry before it, and the follower must check that entry. The snapshot has replaced the entry, so the snapshot supplies its index and term (§7).',
-    rule: rules['send-snapshots'].title,
+    rule: raftRules['send-snapshots'].title,
     contrast: {
       link: '#seed=1&servers=3&script=0:timeout:1,400:crash:3,450:propose:1,500:propose:1,550:propose:1,900:snapshot:1,1000:restart:3&off=send-snapshots&at=350&lesson=8',
       endMs: 1700,
@@ -193,7 +193,7 @@ const outlines: readonly Outline[] = [
     question: 'What could go wrong if three voters became five in one step?',
     answer:
       'Servers switch at different moments. Two of the old three and three of the new five could elect separate leaders. With one change at a time, old and new majorities always overlap (thesis §4.1).',
-    rule: rules['one-change'].title,
+    rule: raftRules['one-change'].title,
     contrast: {
       link: '#seed=1&servers=3&script=0:hold,0:timeout:1,400:add,700:add,1200:promote:4,1200:promote:5,1280:block:1:2,1280:block:1:3,1500:split:2:3,1600:timeout:2,1800:timeout:4&off=one-change&at=350&lesson=9',
       endMs: 1940,
@@ -212,7 +212,7 @@ const outlines: readonly Outline[] = [
     question: 'At 1.60 s, three of five servers hold x=1. Why would committing it be wrong?',
     answer:
       'The log of S5 ends in a newer term than the logs of S3 and S4, so S5 can still win and overwrite x=1. The entry is safe only once a majority also has an entry of term 3 (§5.4.2, Figure 8).',
-    rule: rules['current-term'].title,
+    rule: raftRules['current-term'].title,
     contrast: {
       link: '#seed=1&servers=5&script=0:hold,0:timeout:1,400:split:1:2,400:propose:1,600:crash:1,600:timeout:5,750:split:5,800:crash:5,900:heal,900:cut:1:4,900:restart:1,950:timeout:1,1150:timeout:1,1510:cut:1:3,1700:crash:1,1800:heal,1800:restart:5,1850:timeout:5,2050:timeout:5&off=current-term&at=350&lesson=10',
       endMs: 2450,
@@ -230,7 +230,7 @@ const outlines: readonly Outline[] = [
     question: 'Both candidates have an up-to-date log. Why may S3 not vote for both?',
     answer:
       'Any two majorities share a server. If that server votes only once in a term, only one candidate can collect a majority in that term (§5.2).',
-    rule: rules['one-vote'].title,
+    rule: raftRules['one-vote'].title,
     contrast: {
       link: '#seed=1&servers=3&script=0:hold,0:cut:1:2,100:timeout:1,100:timeout:2&off=one-vote&at=50&lesson=11',
       endMs: 240,
@@ -241,7 +241,7 @@ const outlines: readonly Outline[] = [
 
 /** Lesson N is at index N. Tests check each story against its run, and docs/guides/lab.md against this list. */
 export const lessons: readonly Lesson[] = outlines.map(({ hasRule = true, contrast, ...outline }) => {
-  const narrate = (run: Run, side: 'with' | 'without'): Telling => {
+  const narrate = (run: Run, side: 'with' | 'without'): LessonRun => {
     const { both = [], [side]: own = [] } = captions[outline.id]!
     return { ...run, hasRule: side === 'with', moments: [...both, ...own].sort(([a], [b]) => a - b) }
   }

@@ -1,5 +1,5 @@
 /** A run as the fragment of a link, such as `#seed=1&servers=3&script=0:timeout:1,500:crash:1&at=600`. */
-import { type Rule, ruleNames } from './rules.js'
+import { type RaftRule, ruleNames } from './rules.js'
 
 export const stepMs = 10
 export const serversMin = 3
@@ -45,24 +45,24 @@ export type ScriptVerb = keyof typeof argumentCounts
 
 export const scriptVerbs = Object.keys(argumentCounts) as readonly ScriptVerb[]
 
-export interface Action {
+export interface LabAction {
   readonly atMs: number
   readonly verb: ScriptVerb
   readonly args: readonly number[]
 }
 
-export interface Settings {
+export interface LabSettings {
   readonly seed: number
   readonly servers: number
   readonly preVote: boolean
   readonly checkQuorum: boolean
   /** The rules that are switched off. */
-  readonly off: readonly Rule[]
+  readonly off: readonly RaftRule[]
 }
 
-export interface Link extends Settings {
+export interface LabLink extends LabSettings {
   /** Sorted by time. */
-  readonly script: readonly Action[]
+  readonly script: readonly LabAction[]
   readonly atMs: number
   /** The id of the lesson to show beside the run. Empty in free play. */
   readonly lesson: string
@@ -77,7 +77,7 @@ export function fragmentOf(address: string): string {
 }
 
 /** @throws {RangeError} naming the part of the link that is wrong */
-export function parseLink(fragment: string): Link {
+export function parseLink(fragment: string): LabLink {
   if (fragment.length > linkCharactersMax)
     throw new RangeError(`link: expected at most ${linkCharactersMax} characters, got ${fragment.length}`)
   const fields = new URLSearchParams(fragment.replace(/^#/, ''))
@@ -97,7 +97,7 @@ export function parseLink(fragment: string): Link {
   }
 }
 
-export function formatLink(link: Link): string {
+export function formatLink(link: LabLink): string {
   const { seed, servers, ...settings } = settingFields(link)
   const numbers = Object.entries({ ...settings, at: `${link.atMs}` }).filter(([, value]) => value !== '0')
   const view = Object.entries({ lesson: link.lesson, challenge: link.challenge, present: link.isPresenting ? '1' : '' })
@@ -106,20 +106,20 @@ export function formatLink(link: Link): string {
 }
 
 /** The settings as a link spells them. */
-export function settingFields({ seed, servers, preVote, checkQuorum, off }: Settings): Record<string, string> {
+export function settingFields({ seed, servers, preVote, checkQuorum, off }: LabSettings): Record<string, string> {
   const [prevote, checkquorum] = [preVote ? '1' : '0', checkQuorum ? '1' : '0']
   return { seed: `${seed}`, servers: `${servers}`, prevote, checkquorum, off: off.join() }
 }
 
-export function formatScript(script: readonly Action[]): string {
+export function formatScript(script: readonly LabAction[]): string {
   return script.map(({ atMs, verb, args }) => [atMs, verb, ...args].join(':')).join()
 }
 
-export function seconds(ms: number): string {
+export function formatLabSeconds(ms: number): string {
   return `${(ms / 1000).toFixed(2)} s`
 }
 
-function parseAction(word: string): Action {
+function parseAction(word: string): LabAction {
   const [at = '', verb = '', ...args] = word.split(':')
   const where = `script, "${word.slice(0, 40)}"`
   if (!Object.hasOwn(argumentCounts, verb))
@@ -130,9 +130,9 @@ function parseAction(word: string): Action {
   return { atMs: time(where, at), verb: verb as ScriptVerb, args: args.map((arg) => integer(where, arg, 1, 9_999_999)) }
 }
 
-function parseRules(text: string): Rule[] {
+function parseRules(text: string): RaftRule[] {
   const parts = text.split(',').filter((word) => word !== '')
-  const unknown = parts.find((word) => !ruleNames.includes(word as Rule))
+  const unknown = parts.find((word) => !ruleNames.includes(word as RaftRule))
   if (unknown !== undefined) throw new RangeError(`off: expected some of ${ruleNames.join(', ')}, got "${unknown.slice(0, 40)}"`)
   return ruleNames.filter((rule) => parts.includes(rule))
 }

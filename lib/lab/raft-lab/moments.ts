@@ -1,10 +1,10 @@
 /** The key moments of a run, at which the presenting mode pauses, and their captions. */
 import type { Annotation, LabCluster, Violation } from './cluster.js'
-import { departures } from './departures.js'
-import type { Lesson, Telling } from './lessons.js'
-import { formatLink, type Link, parseLink } from './link.js'
+import type { Lesson, LessonRun } from './lessons.js'
+import { formatLink, type LabLink, parseLink } from './link.js'
+import { thesisDeviations } from './thesis-deviations.js'
 
-export interface Moment {
+export interface KeyMoment {
   readonly atMs: number
   readonly caption: string
   /** Set if a property broke at this moment. */
@@ -15,13 +15,16 @@ export interface Moment {
 const annotationsMax = 3
 
 /** The telling whose run the link plays. Undefined once the user has changed the run, because the captions would then be false. */
-export function tellingOf(lesson: Lesson, link: Link): Telling | undefined {
-  const runOf = (each: Link) => formatLink({ ...each, atMs: 0, lesson: '', challenge: '', isPresenting: false })
+export function tellingOf(lesson: Lesson, link: LabLink): LessonRun | undefined {
+  const runOf = (each: LabLink) => formatLink({ ...each, atMs: 0, lesson: '', challenge: '', isPresenting: false })
   return [lesson, lesson.contrast].find((telling) => telling && runOf(parseLink(telling.link)) === runOf(link))
 }
 
 /** The latest key moment up to now. A violation always is one. Without captions of a lesson, the run's own annotations serve. */
-export function latestMoment({ nowMs, annotations, violations }: LabCluster, telling: Telling | undefined): Moment | undefined {
+export function latestMoment(
+  { nowMs, annotations, violations }: LabCluster,
+  telling: LessonRun | undefined,
+): KeyMoment | undefined {
   const narrated = telling?.moments.length ? narratedMoment(telling, nowMs) : annotatedMoment(annotations)
   const violation = violations.find(({ atMs }) => atMs === violations.at(-1)!.atMs)
   if (violation === undefined || violation.atMs < (narrated?.atMs ?? 0)) return narrated
@@ -37,15 +40,17 @@ export function departureSince(annotations: readonly Annotation[], sinceMs: numb
   const annotation = annotations.findLast(({ departure }) => departure !== undefined && departure !== 'staleTerm')
   if (annotation === undefined || annotation.atMs <= sinceMs) return undefined
   // No caption mentions that a server has stopped itself, so the remark would seem to be about the lesson's rule.
-  return annotation.departure === 'stopping' ? `${annotation.text} ${departures.stopping}` : departures[annotation.departure!]
+  return annotation.departure === 'stopping'
+    ? `${annotation.text} ${thesisDeviations.stopping}`
+    : thesisDeviations[annotation.departure!]
 }
 
-function narratedMoment({ moments }: Telling, nowMs: number): Moment | undefined {
+function narratedMoment({ moments }: LessonRun, nowMs: number): KeyMoment | undefined {
   const moment = moments.findLast(([atMs]) => atMs <= nowMs)
   return moment && { atMs: moment[0], caption: moment[1] }
 }
 
-function annotatedMoment(annotations: readonly Annotation[]): Moment | undefined {
+function annotatedMoment(annotations: readonly Annotation[]): KeyMoment | undefined {
   const isKey = (annotation: Annotation) => annotation.isKey === true || annotation.breach !== undefined
   const atMs = annotations.findLast(isKey)?.atMs
   if (atMs === undefined) return undefined

@@ -1,7 +1,7 @@
 import type { Message } from '../../raft/core/index.js'
 import { stepMs } from './link.js'
 
-export interface Flight {
+export interface InFlightMessage {
   readonly id: number
   readonly message: Message
   sentMs: number
@@ -11,8 +11,8 @@ export interface Flight {
 export const delayMs = 300
 
 /** The lines between servers. A line keeps its messages in order, unless one is delayed by hand. */
-export class Network {
-  readonly flights = new Map<number, Flight>()
+export class LabNetwork {
+  readonly flights = new Map<number, InFlightMessage>()
   readonly #blocked = new Set<string>()
   readonly #lastDueMs = new Map<string, number>()
   /** How many messages the run has sent. */
@@ -31,7 +31,7 @@ export class Network {
   }
 
   /** Slows a message down without moving it on its line. */
-  delay(flight: Flight, nowMs: number): void {
+  delay(flight: InFlightMessage, nowMs: number): void {
     const progress = Math.min(0.9, progressOf(flight, nowMs))
     flight.dueMs += delayMs
     flight.sentMs = flight.dueMs - (flight.dueMs - nowMs) / (1 - progress)
@@ -61,7 +61,7 @@ export class Network {
 }
 
 /** How far a message has travelled, from 0 to 1. */
-export function progressOf({ sentMs, dueMs }: Flight, nowMs: number): number {
+export function progressOf({ sentMs, dueMs }: InFlightMessage, nowMs: number): number {
   return Math.min(1, (nowMs - sentMs) / (dueMs - sentMs))
 }
 

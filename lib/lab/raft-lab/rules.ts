@@ -10,7 +10,7 @@ interface Switch {
   override(core: Core): void
 }
 
-export const rules = {
+export const raftRules = {
   'up-to-date': {
     title: 'Up-to-date check',
     without: 'A server votes without comparing logs (§5.4.1).',
@@ -84,14 +84,14 @@ export const rules = {
   },
 } satisfies Record<string, Switch>
 
-export type Rule = keyof typeof rules
+export type RaftRule = keyof typeof raftRules
 
-export const ruleNames = Object.keys(rules) as readonly Rule[]
+export const ruleNames = Object.keys(raftRules) as readonly RaftRule[]
 /** The page always offers these switches. Each other rule is switched by its lesson or by a link. */
-export const mainRules: readonly Rule[] = ['up-to-date', 'current-term', 'one-vote', 'quorum-read', 'one-change']
+export const mainRules: readonly RaftRule[] = ['up-to-date', 'current-term', 'one-vote', 'quorum-read', 'one-change']
 
 /** The list of rules that are off, after one switch was set. Such lists are always in the order of `ruleNames`. */
-export function switched(off: readonly Rule[], rule: Rule, to: 'on' | 'off'): Rule[] {
+export function toggleRule(off: readonly RaftRule[], rule: RaftRule, to: 'on' | 'off'): RaftRule[] {
   return ruleNames.filter((each) => (each === rule ? to === 'off' : off.includes(each)))
 }
 

@@ -1,7 +1,7 @@
-import { type Cell, commonLength, type ServerView } from './server.js'
+import { commonLength, type LogCell, type ServerView } from './server.js'
 
 /** The guarantees of the thesis's figure 3.2, and that of its §6.4 for reads. */
-export const properties = {
+export const safetyProperties = {
   'Election Safety': 'A term has at most one leader.',
   'Leader Append-Only': 'A leader only adds to its log.',
   'Log Matching': 'Same index and term: same log up to there.',
@@ -10,22 +10,22 @@ export const properties = {
   'Linearizable Reads': 'A read sees every completed write.',
 }
 
-export type Property = keyof typeof properties
+export type SafetyProperty = keyof typeof safetyProperties
 
-export function brokenText(property: Property): string {
+export function brokenText(property: SafetyProperty): string {
   return `${property} ${property === 'Linearizable Reads' ? 'are' : 'is'} broken`
 }
 
 /** Checks the properties against the whole history of a run. The client checks its own reads. */
-export class Safety {
+export class SafetyChecker {
   /** The first violation of each property. */
-  readonly broken = new Map<Property, string>()
+  readonly broken = new Map<SafetyProperty, string>()
   readonly #leaderOfTerm = new Map<number, number>()
   /** For each index and term: the command and the preceding term. If these always agree, so do whole prefixes, by induction. */
   readonly #entries = new Map<string, string>()
-  readonly #committed: Cell[] = []
+  readonly #committed: LogCell[] = []
   readonly #committedInTerm: number[] = []
-  #applied: readonly Cell[] = []
+  #applied: readonly LogCell[] = []
 
   observe(was: ServerView, now: ServerView): void {
     if (now.role === 'leader') this.#checkLeader(was, now)
@@ -37,7 +37,7 @@ export class Safety {
     }
   }
 
-  report(property: Property, how: string): void {
+  report(property: SafetyProperty, how: string): void {
     if (!this.broken.has(property)) this.broken.set(property, how)
   }
 
@@ -76,6 +76,6 @@ export class Safety {
   }
 }
 
-function describeOther(other: Cell, own: Cell): string {
+function describeOther(other: LogCell, own: LogCell): string {
   return other.text === own.text ? `that of term ${other.term}` : other.text
 }

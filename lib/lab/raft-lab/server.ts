@@ -9,8 +9,8 @@ import {
   RawNode,
   type Snapshot,
 } from '../../raft/core/index.js'
-import type { Settings } from './link.js'
-import { rules } from './rules.js'
+import type { LabSettings } from './link.js'
+import { raftRules } from './rules.js'
 
 /** One tick is one step of the lab: election timeouts are 400 to 790 ms, and heartbeats leave every 150 ms. */
 export const electionTick = 40
@@ -18,7 +18,7 @@ const heartbeatTick = 15
 export const diskMs = { fast: 10, slow: 300 }
 
 /** A log entry as the lab shows it. */
-export interface Cell {
+export interface LogCell {
   readonly term: number
   readonly text: string
   /** The server that this entry removes from the cluster. */
@@ -31,19 +31,19 @@ export interface ConfirmedRead {
   readonly index: number
 }
 
-export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner' | 'joining'
+export type LabRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner' | 'joining'
 
 /** An immutable view of one server. Explanations and safety checks compare the views before and after an event. */
 export interface ServerView {
   readonly id: number
-  readonly role: Role
+  readonly role: LabRole
   readonly term: number
   readonly vote: number
   readonly commit: number
   readonly conf: ConfState
   /** The entries from index 1, including those that a snapshot replaced. */
-  readonly log: readonly Cell[]
-  readonly applied: readonly Cell[]
+  readonly log: readonly LogCell[]
+  readonly applied: readonly LogCell[]
   /** Leader only: the highest index known to be on a majority's disks. */
   readonly majorityIndex: number
   readonly readsServed: number
@@ -59,9 +59,9 @@ const changeLabels = { v: 'voter', l: 'learner', r: 'remove', u: 'update' }
 const decoder = new TextDecoder()
 
 /** The shipped Raft core with a simulated disk. Its state machine is the list of applied entries. */
-export class Server {
+export class LabServer {
   readonly id: number
-  readonly #settings: Settings
+  readonly #settings: LabSettings
   readonly #random: Random
   power: 'up' | 'paused' | 'crashed' = 'up'
   diskSpeed: keyof typeof diskMs = 'fast'
@@ -73,11 +73,11 @@ export class Server {
   inbox: Message[] = []
   /** The reads that the core has confirmed since the client last looked. */
   readonly confirmedReads: ConfirmedRead[] = []
-  #log: readonly Cell[] = []
-  #applied: readonly Cell[] = []
+  #log: readonly LogCell[] = []
+  #applied: readonly LogCell[] = []
   #readsServed = 0
 
-  constructor(id: number, settings: Settings, random: Random) {
+  constructor(id: number, settings: LabSettings, random: Random) {
     this.id = id
     this.#settings = settings
     this.#random = random
@@ -116,7 +116,7 @@ export class Server {
       // One entry in each message, so that a class can follow or drop a single entry.
       maxSizePerMsg: 1,
     })
-    for (const rule of off) rules[rule].override(this.node.raft)
+    for (const rule of off) raftRules[rule].override(this.node.raft)
     const { log } = this.node.raft
     this.#applied = cellsOf(this.disk.snapshot())
     this.#log = [...this.#applied, ...log.entriesFrom(log.firstIndex(), Infinity).map(cellOf)]
@@ -193,7 +193,7 @@ export class Server {
   }
 }
 
-export function cellOf(entry: Entry): Cell {
+export function cellOf(entry: Entry): LogCell {
   const { term } = entry
   if (!isConfChange(entry)) return { term, text: decoder.decode(entry.data) || 'no-op' }
   const { changes } = decodeConfChange(entry)
@@ -202,20 +202,20 @@ export function cellOf(entry: Entry): Cell {
   return { term, text: text || 'no-op', ...(removal && { removes: removal.nodeId }) }
 }
 
-export function isWrite({ text }: Cell): boolean {
+export function isWrite({ text }: LogCell): boolean {
   return text.startsWith('x=')
 }
 
 /** The length of the longest prefix that two logs share. */
-export function commonLength(a: readonly Cell[], b: readonly Cell[]): number {
+export function commonLength(a: readonly LogCell[], b: readonly LogCell[]): number {
   const differs = a === b ? -1 : a.findIndex((cell, at) => cell.term !== b[at]?.term || cell.text !== b[at].text)
   return differs === -1 ? a.length : differs
 }
 
-function encodeCells(cells: readonly Cell[]): Uint8Array {
+function encodeCells(cells: readonly LogCell[]): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(cells))
 }
 
-function cellsOf(snapshot: Snapshot): Cell[] {
-  return JSON.parse(decoder.decode(snapshot.data)) as Cell[]
+function cellsOf(snapshot: Snapshot): LogCell[] {
+  return JSON.parse(decoder.decode(snapshot.data)) as LogCell[]
 }

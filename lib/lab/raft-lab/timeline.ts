@@ -1,6 +1,6 @@
-import { perform } from './actions.js'
+import { performLabAction } from './actions.js'
 import { LabCluster } from './cluster.js'
-import { type Action, actionsMax, type Link, runMaxMs, type ScriptVerb, stepMs } from './link.js'
+import { actionsMax, type LabAction, type LabLink, runMaxMs, type ScriptVerb, stepMs } from './link.js'
 
 /** A step ends after this time even if nothing happened, as when all servers are down. */
 const quietMaxMs = 1000
@@ -10,11 +10,11 @@ const messagesMax = 100_000
 /** Plays a script. The core cannot undo, so going back replays the run from its start. */
 export class Timeline {
   cluster: LabCluster
-  readonly #start: Link
-  #script: readonly Action[]
+  readonly #start: LabLink
+  #script: readonly LabAction[]
   #performed = 0
 
-  constructor(link: Link) {
+  constructor(link: LabLink) {
     this.#start = link
     this.#script = link.script
     this.cluster = new LabCluster(link)
@@ -22,12 +22,12 @@ export class Timeline {
   }
 
   /** The link to this moment of this run. */
-  get link(): Link {
+  get link(): LabLink {
     return { ...this.#start, script: this.#script, atMs: this.cluster.nowMs }
   }
 
   /** The actions of the script that lie in the future. */
-  get upcoming(): readonly Action[] {
+  get upcoming(): readonly LabAction[] {
     return this.#script.slice(this.#performed)
   }
 
@@ -74,6 +74,6 @@ export class Timeline {
 
   #performDue(): void {
     while ((this.#script[this.#performed]?.atMs ?? Infinity) <= this.cluster.nowMs)
-      perform(this.cluster, this.#script[this.#performed++]!)
+      performLabAction(this.cluster, this.#script[this.#performed++]!)
   }
 }

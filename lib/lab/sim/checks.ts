@@ -64,7 +64,7 @@ export interface RunCounts {
  * event.
  * Source: Ongaro 2014 figure 3.2 (the five properties), §4.3, §6.4.
  */
-export class Checks {
+export class InvariantChecker {
   readonly counts: RunCounts = {
     leaders: 0,
     commits: 0,

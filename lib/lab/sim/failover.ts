@@ -6,7 +6,7 @@ import { RaftSim, type Verdict } from './raft-sim.js'
 import type { SimHooks } from './sim-context.js'
 import type { SimNode } from './sim-node.js'
 import { checkedOptions, oneOf } from './sim-options.js'
-import { calmed, chanceFor, type SimPlan, TICK } from './sim-plan.js'
+import { chanceFor, type SimPlan, TICK, withoutFaults } from './sim-plan.js'
 
 /**
  * A single fault in an otherwise healthy group.
@@ -75,7 +75,7 @@ function steady(plan: SimPlan, nodes: number, incident: Incident): SimPlan {
   const { core } = plan
   // Long enough that the death report triggers the election before any timeout does.
   const electionTick = incident === 'leader-dies' ? PATIENT_TICKS : Math.max(core.electionTick, 5)
-  return { ...calmed(plan), nodes, core: { ...core, electionTick, preVote: true, checkQuorum: true, votePromise: 0 } }
+  return { ...withoutFaults(plan), nodes, core: { ...core, electionTick, preVote: true, checkQuorum: true, votePromise: 0 } }
 }
 
 /** Runs until all nodes follow one leader and have caught up. */

@@ -2,7 +2,7 @@ import type { ConfChange, ConfState, RaftId } from '../../raft/core/state.js'
 import { isJoint, membersOf } from './configurations.js'
 
 /** What an operator knows of a node. */
-export interface Serviced {
+export interface OperatedNode {
   readonly id: RaftId
   readonly isUp: boolean
   readonly isRetired: boolean
@@ -19,7 +19,7 @@ const LAG_MAX = 2
 export function nextRepair(
   config: ConfState,
   applied: number,
-  nodes: readonly Serviced[],
+  nodes: readonly OperatedNode[],
   addStandby: () => RaftId | undefined,
 ): ConfChange | undefined {
   const isMember = new Set(membersOf(config))

@@ -4,14 +4,14 @@ import { pick, type Random } from '../../base/random.js'
 import { notifyListener, rejectAsync } from '../../base/user-code.js'
 import type { Message } from '../../raft/core/messages.js'
 import type { ConfState, RaftId } from '../../raft/core/state.js'
-import { BOOT_INDEX, type CheckName, Checks, type RunCounts, SimViolation } from './checks.js'
+import { BOOT_INDEX, type CheckName, InvariantChecker, type RunCounts, SimViolation } from './checks.js'
 import { isJoint, membersOf } from './configurations.js'
 import { EventQueue } from './event-queue.js'
 import type { SimContext, SimEvent, SimHooks } from './sim-context.js'
 import { SimNetwork } from './sim-network.js'
 import { bootSnapshot, SimNode } from './sim-node.js'
 import { checkedOptions, type SimOptions } from './sim-options.js'
-import { calmed, chanceFor, planFor, type SimPlan, TICK } from './sim-plan.js'
+import { chanceFor, planFor, type SimPlan, TICK, withoutFaults } from './sim-plan.js'
 import { canLose, chooseCore } from './survivors.js'
 import { describeEvent } from './trace.js'
 import { type SimGroup, Workload } from './workload.js'
@@ -77,7 +77,7 @@ export class RaftSim implements SimContext, SimGroup {
   step = 0
   readonly hooks: SimHooks
   readonly trace: ((line: string) => void) | undefined
-  readonly checks: Checks
+  readonly checks: InvariantChecker
   readonly network: SimNetwork
   readonly nodes: SimNode[] = []
   readonly #queue = new EventQueue<SimEvent>()
@@ -103,7 +103,7 @@ export class RaftSim implements SimContext, SimGroup {
     this.#workload = new Workload(this, chanceFor(seed, 3))
     const voters = Array.from({ length: this.plan.nodes }, (_, at) => at + 1)
     const boot = bootSnapshot(BOOT_INDEX, voters)
-    this.checks = new Checks(new Set(skip), boot)
+    this.checks = new InvariantChecker(new Set(skip), boot)
     for (const id of voters) this.#addNode(new SimNode(id, this, boot))
   }
 
@@ -130,7 +130,7 @@ export class RaftSim implements SimContext, SimGroup {
     this.#isCalm = true
     this.#core = core
     const timeout = this.plan.core.electionTick * TICK
-    const calm = calmed(this.plan)
+    const calm = withoutFaults(this.plan)
     this.network.heal() // an outside leader that reaches only part of the core could block progress forever
     this.network.calmBetween(core, calm.network)
     this.#queue.hasten(20 * TICK)
@@ -148,7 +148,7 @@ export class RaftSim implements SimContext, SimGroup {
   runCalm(): void {
     this.trace?.('      --- calm')
     this.#isCalm = true
-    this.plan = calmed(this.plan)
+    this.plan = withoutFaults(this.plan)
     this.network.calm(this.plan.network)
     this.#queue.hasten(2 * TICK)
     for (const node of this.nodes) node.calm()

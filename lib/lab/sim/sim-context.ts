@@ -5,7 +5,7 @@ import type { Message } from '../../raft/core/messages.js'
 import type { Ready } from '../../raft/core/ready.js'
 import type { ConfChange, ConfState, Entry, RaftId, Storage } from '../../raft/core/state.js'
 import type { BasicStatus, RaftStatus } from '../../raft/core/status.js'
-import type { Checks } from './checks.js'
+import type { InvariantChecker } from './checks.js'
 import type { Damage } from './sim-disk.js'
 import type { SimPlan } from './sim-plan.js'
 
@@ -88,7 +88,7 @@ export interface SimHooks {
 /** What a node needs of the run it is in. */
 export interface SimContext {
   readonly plan: SimPlan
-  readonly checks: Checks
+  readonly checks: InvariantChecker
   readonly hooks: SimHooks
   /** Receives trace lines. Undefined when tracing is off. */
   readonly trace: ((line: string) => void) | undefined

@@ -144,7 +144,7 @@ export function chanceFor(seed: number, concern: number): Random {
 const faultlessDisk = { stallRate: 0, syncFailRate: 0, latentRate: 0, misdirectRate: 0 } as const
 
 /** The same plan without faults: nothing is lost, duplicated, torn or late. */
-export function calmed(plan: SimPlan): SimPlan {
+export function withoutFaults(plan: SimPlan): SimPlan {
   return {
     ...plan,
     network: {

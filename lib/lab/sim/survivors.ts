@@ -5,13 +5,13 @@ import { hasQuorum, votersOf } from './configurations.js'
 import type { SimNode } from './sim-node.js'
 
 /** Committed configurations by index, oldest first. */
-export type History = readonly { readonly index: number; readonly config: ConfState }[]
+export type ConfHistory = readonly { readonly index: number; readonly config: ConfState }[]
 
 /**
  * The configurations still in play, from the oldest that a node could restart with to the newest. Undefined while any log has an
  * uncommitted change, because the next configuration is then unknown.
  */
-export function configsInPlay(history: History, nodes: readonly SimNode[]): readonly ConfState[] | undefined {
+export function configsInPlay(history: ConfHistory, nodes: readonly SimNode[]): readonly ConfState[] | undefined {
   const newest = history[history.length - 1]
   if (newest === undefined) return undefined
   let oldest = newest.index
@@ -23,14 +23,14 @@ export function configsInPlay(history: History, nodes: readonly SimNode[]): read
 }
 
 /** True if, without `node`, the nodes with intact logs still form a quorum of every configuration in play. */
-export function canLose(node: SimNode, history: History, nodes: readonly SimNode[]): boolean {
+export function canLose(node: SimNode, history: ConfHistory, nodes: readonly SimNode[]): boolean {
   const sound = new Set(nodes.filter((other) => other !== node && !other.isRetired).map(({ id }) => id))
   const configs = configsInPlay(history, nodes)
   return configs?.every((config) => hasQuorum(config, (id) => sound.has(id))) ?? false
 }
 
 /** A minimal set of intact nodes that is a quorum of every configuration in play. Undefined if unknown or if all are needed. */
-export function chooseCore(random: Random, history: History, nodes: readonly SimNode[]): ReadonlySet<RaftId> | undefined {
+export function chooseCore(random: Random, history: ConfHistory, nodes: readonly SimNode[]): ReadonlySet<RaftId> | undefined {
   const configs = configsInPlay(history, nodes)
   if (configs === undefined) return undefined
   const core = new Set(nodes.filter(({ isRetired }) => !isRetired).map(({ id }) => id))

@@ -1,6 +1,6 @@
 import { pick, type Random, randomBelow } from '../../base/random.js'
 import type { ConfChange, ConfChangeSingle, ConfState, RaftId } from '../../raft/core/state.js'
-import type { Checks } from './checks.js'
+import type { InvariantChecker } from './checks.js'
 import { isJoint, membersOf } from './configurations.js'
 import { nextRepair } from './operator.js'
 import type { SimEvent } from './sim-context.js'
@@ -13,7 +13,7 @@ export interface SimGroup {
   readonly plan: SimPlan
   readonly nodes: readonly SimNode[]
   readonly network: SimNetwork
-  readonly checks: Checks
+  readonly checks: InvariantChecker
   readonly now: number
   readonly trace: ((line: string) => void) | undefined
   /** The live leader of the highest term. */

@@ -4,13 +4,13 @@ import {
   type AuthorityWorld,
   type CertifiedRole,
   Credentials,
+  certificateLifetimes,
   digestOf,
   formatKeyString,
   foundAccess,
   issueFrom,
   issuingRoot,
   type KeyPair,
-  lifetimes,
   makeKeyPair,
   makeSealKey,
   type OwnCertificate,
@@ -59,7 +59,7 @@ export class TestAuthority {
       this.world(issuedMs),
       { cluster: this.cluster, role, id },
       this.#keys.publicKey,
-      lifetimes.nodeMs,
+      certificateLifetimes.nodeMs,
     )
     return new Credentials({ own: { certificate, keys: this.#keys }, trust: this.trust }, wallMs)
   }

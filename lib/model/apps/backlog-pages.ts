@@ -3,20 +3,22 @@
  * cut short lacks only the oldest, which subscribers are least likely to need. Pure.
  */
 import { batchBytes, batchMessagesMax } from './topic.js'
-import { Backlog, type Sized } from './topic-backlog.js'
+import { type BacklogItem, MessageBacklog } from './topic-backlog.js'
 
-export interface LabelledBacklog<Label, Item extends Sized> {
+export interface LabelledBacklog<Label, Item extends BacklogItem> {
   readonly label: Label
-  readonly backlog: Backlog<Item>
+  readonly backlog: MessageBacklog<Item>
 }
 
-export interface BacklogPage<Label = unknown, Item = Sized> {
+export interface BacklogPage<Label = unknown, Item = BacklogItem> {
   /** Only the first page has these. */
   readonly heads: readonly { readonly label: Label; readonly newest: number }[]
   readonly items: readonly (readonly [head: number, item: Item])[]
 }
 
-export function toPages<Label, Item extends Sized>(all: readonly LabelledBacklog<Label, Item>[]): BacklogPage<Label, Item>[] {
+export function toPages<Label, Item extends BacklogItem>(
+  all: readonly LabelledBacklog<Label, Item>[],
+): BacklogPage<Label, Item>[] {
   let items: [number, Item][] = []
   const pages = [{ heads: all.map(({ label, backlog }) => ({ label, newest: backlog.newest })), items }]
   let bytes = 0
@@ -33,13 +35,15 @@ export function toPages<Label, Item extends Sized>(all: readonly LabelledBacklog
 }
 
 /** @param pages Any number of the first pages. */
-export function fromPages<Label, Item extends Sized>(pages: readonly BacklogPage<Label, Item>[]): LabelledBacklog<Label, Item>[] {
+export function fromPages<Label, Item extends BacklogItem>(
+  pages: readonly BacklogPage<Label, Item>[],
+): LabelledBacklog<Label, Item>[] {
   const parts = (pages[0]?.heads ?? []).map((head) => ({ ...head, items: [] as Item[] }))
   for (const { items } of pages) for (const [head, item] of items) parts[head]?.items.push(item)
-  return parts.map(({ label, newest, items }) => ({ label, backlog: Backlog.endingAt(newest, items.reverse()) }))
+  return parts.map(({ label, newest, items }) => ({ label, backlog: MessageBacklog.endingAt(newest, items.reverse()) }))
 }
 
-function* newestFirst<Item extends Sized>(backlogs: readonly Backlog<Item>[]): Generator<[number, Item]> {
+function* newestFirst<Item extends BacklogItem>(backlogs: readonly MessageBacklog<Item>[]): Generator<[number, Item]> {
   const left = new Map(backlogs.entries())
   for (let age = 0; left.size > 0; age++) {
     for (const [at, backlog] of left) {

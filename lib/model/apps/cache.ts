@@ -57,7 +57,7 @@ export type CacheResult = CacheResults[keyof CacheResults]
  * uses it up. A `set` that the network has delayed therefore stores nothing after its retry, after a later call of its process,
  * after its deadline, or on another leader.
  */
-export interface Pass {
+export interface CacheWritePermit {
   readonly id: string
   /** The earliest deadline of the batch's sets, in milliseconds after the caller received the pass. */
   readonly ageMsMax: number
@@ -65,7 +65,7 @@ export interface Pass {
 
 export interface CacheBatch {
   readonly ops: readonly CacheOp[]
-  readonly pass?: Pass
+  readonly pass?: CacheWritePermit
 }
 
 export interface CacheResponse {

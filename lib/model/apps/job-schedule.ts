@@ -10,10 +10,10 @@ export const schedulesMax = 100_000
 export const scheduleIdBytesMax = 200
 export const scheduleIdMessage = `expected text of 1 to ${scheduleIdBytesMax} bytes without control characters`
 
-export type Timing = { readonly cron: string; readonly timezone: string } | { readonly everyMs: number }
+export type ScheduleTiming = { readonly cron: string; readonly timezone: string } | { readonly everyMs: number }
 
 /** The first and the last of a series of consecutive scheduled times. */
-export type Span = readonly [fromMs: number, toMs: number]
+export type ScheduleSpan = readonly [fromMs: number, toMs: number]
 
 /** `full`: the job does not fit. `timezone`: the leader's Node does not know the zone. */
 export const delayReasons = ['full', 'timezone'] as const
@@ -25,7 +25,7 @@ export interface JobScheduleRecord {
   readonly id: string
   /** The index of the command that last planned it. A firing must name this, so each plan is carried out once. */
   readonly version: number
-  readonly timing: Timing
+  readonly timing: ScheduleTiming
   /** These four go into each job, as in `JobRecord`. */
   readonly data: string
   readonly priority: number
@@ -43,7 +43,7 @@ export interface JobScheduleRecord {
   /** True unless `dueMs` directly follows the end of the last span in `used`. */
   readonly isAfterGap: boolean
   /** The times of a cron expression that have fired. They stay used if the clock is set back. The current span is last. */
-  readonly used: readonly Span[]
+  readonly used: readonly ScheduleSpan[]
   readonly lastJob: string | undefined
   /** Set while the job that is due cannot be added. */
   readonly delay: { readonly reason: (typeof delayReasons)[number]; readonly untilMs: number } | undefined
@@ -63,10 +63,10 @@ export function wakeMsOf(schedule: JobScheduleRecord): number {
   return schedule.delay?.untilMs ?? nextDueMs(schedule) ?? Number.POSITIVE_INFINITY
 }
 
-export function spanAround(used: readonly Span[], atMs: number): Span | undefined {
+export function spanAround(used: readonly ScheduleSpan[], atMs: number): ScheduleSpan | undefined {
   return used.find(([fromMs, toMs]) => fromMs <= atMs && atMs <= toMs)
 }
 
-export function isSameTiming(a: Timing, b: Timing): boolean {
+export function isSameTiming(a: ScheduleTiming, b: ScheduleTiming): boolean {
   return 'cron' in a ? 'cron' in b && a.cron === b.cron && a.timezone === b.timezone : 'everyMs' in b && a.everyMs === b.everyMs
 }

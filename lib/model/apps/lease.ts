@@ -2,7 +2,7 @@
 import { defaultNamespace, type InNamespace } from '../tenants/namespace.js'
 
 /** A process keeps its lease alive by renewing it with the leader. Everything that the process claimed ends with the lease. */
-export interface Lease extends InNamespace {
+export interface LeaseRecord extends InNamespace {
   /** Lists never show the id, because it is enough to end the lease. */
   readonly id: string
   /** A node id, or an id that a client generated for itself. */
@@ -60,7 +60,7 @@ export interface ClaimRequest {
 }
 
 /** One place in the queue for a name. */
-export interface Claim extends ClaimRequest, InNamespace {
+export interface LeaseClaim extends ClaimRequest, InNamespace {
   readonly node: string
   /** The index of the command that asked, which orders the queue. */
   readonly version: number
@@ -73,7 +73,7 @@ export interface Claim extends ClaimRequest, InNamespace {
 export const runOutcomes = ['running', 'ok', 'failed', 'stopped', 'lost'] as const
 
 /** One call of an app's work. */
-export interface Run {
+export interface WorkRun {
   readonly ticket: string
   readonly node: string
   readonly fence: number
@@ -88,7 +88,7 @@ export interface Run {
 }
 
 /** An inclusive range of scheduled times. */
-export interface Span {
+export interface ScheduledRange {
   readonly fromMs: number
   readonly toMs: number
 }
@@ -99,7 +99,7 @@ export const skipReasons = {
 } as const
 
 /** Consecutive scheduled times that passed without a run. */
-export interface Skip extends Span {
+export interface SkippedRange extends ScheduledRange {
   readonly why: keyof typeof skipReasons
   /** The holder that reported the times. */
   readonly node: string
@@ -115,11 +115,11 @@ export interface DutyRecord extends InNamespace {
   /** When a holder first brought this timetable. Earlier times do not count as missed. */
   readonly sinceMs: number
   /** Newest first. */
-  readonly runs: readonly Run[]
+  readonly runs: readonly WorkRun[]
   /** Newest first. Recorded from level 5 on. */
-  readonly skips?: readonly Skip[]
+  readonly skips?: readonly SkippedRange[]
   /** Covers every scheduled time that was ever started. Ascending. */
-  readonly started: readonly Span[]
+  readonly started: readonly ScheduledRange[]
   /** When a run outside the timetable was requested. Absent once that run has started. From level 5 on. */
   readonly requestedMs?: number
   /** The timetable of the latest holder. */

@@ -20,7 +20,7 @@ const dueBytesMax = tailBytesMax / 4
 /** For all tenants together. */
 export const tenantsMachinesMax = 1_024
 
-export interface Machine extends InNamespace {
+export interface MachineRecord extends InNamespace {
   /** See `machineKey`. */
   readonly name: string
   /** The log index that created the record. A machine that is removed and created again has a new id. */
@@ -37,14 +37,14 @@ export interface Machine extends InNamespace {
   readonly tailBytes: number
   /** The version of the code that applies the tail. It changes only while the tail is empty. Absent without versions. */
   readonly version?: number
-  readonly digest?: Digest
+  readonly digest?: MachineDigest
 }
 
 /** The first level with digests and versions. */
 export const digestLevel = 5
 
 /** What the commands after `from` up to `to` gave on the manager that acknowledged them. */
-export interface Digest {
+export interface MachineDigest {
   readonly from: number
   readonly to: number
   readonly value: number
@@ -93,11 +93,11 @@ export function tenantOf(key: string): string | undefined {
 }
 
 /** What counts against the quota. A pending checkpoint does not, because it replaces both parts. */
-export function storedBytes({ checkpoint, tailBytes }: Machine): number {
+export function storedBytes({ checkpoint, tailBytes }: MachineRecord): number {
   return (checkpoint?.sizeBytes ?? 0) + tailBytes
 }
 
 /** True once the tail has outgrown the checkpoint. Checkpoints then add at most as many bytes to the log as the commands do. */
-export function isCheckpointDue({ checkpoint, tailBytes }: Machine): boolean {
+export function isCheckpointDue({ checkpoint, tailBytes }: MachineRecord): boolean {
   return tailBytes >= Math.min(Math.max(dueBytesMin, checkpoint?.sizeBytes ?? 0), dueBytesMax)
 }

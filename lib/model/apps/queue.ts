@@ -56,7 +56,7 @@ export interface JobError {
   readonly stack?: string
 }
 
-export interface Tries {
+export interface JobAttempts {
   /** How often the job was started. */
   readonly attempt: number
   readonly failures: number
@@ -69,18 +69,18 @@ export interface Tries {
   /** Set when its lease has expired. A worker whose handlers may block takes the job only under a lease this long. */
   readonly leaseMsMin?: number
   /** Set while the job is `delayed` because it waits for the outcome of `lostTurn`. */
-  readonly reservation?: Reservation | undefined
+  readonly reservation?: JobReservation | undefined
 }
 
 /** Names an expired lease whose holder may still report. The leader times it by its monotonic clock, not by the job's `atMs`. */
-export interface Reservation {
+export interface JobReservation {
   readonly lease: string
   readonly node: string
   readonly epoch: number
   readonly forMs: number
 }
 
-export interface Hold {
+export interface JobHold {
   readonly lease: string
   readonly node: string
   /** The id of the exchange that took the job. An end must name it, so an older attempt cannot end a newer one. */
@@ -112,9 +112,9 @@ export interface JobRecord {
   readonly state: QueueJobState
   /** In the leader's time: when the job is or was due, when its attempt began, or when it finished. */
   readonly atMs: number
-  readonly tries: Tries
+  readonly tries: JobAttempts
   /** A job that was cancelled or replaced while it ran keeps a revoked hold, until that attempt has ended. */
-  readonly hold: Hold | undefined
+  readonly hold: JobHold | undefined
   /** Like `data`. '' for undefined. */
   readonly result: string
 }
@@ -147,7 +147,7 @@ export const delayMsMax = 365 * 24 * 3_600_000
 export const defaultKeep = { keepCompleted: 10_000, keepDead: 10_000, keepMs: 24 * 3_600_000 } as const
 
 /** The whole numbers that each option takes. */
-export const ranges = {
+export const queueOptionRanges = {
   delayMs: [0, delayMsMax],
   priority: [-(2 ** 30), 2 ** 30],
   attemptsMax: [1, 1_000_000],
@@ -166,12 +166,14 @@ export const ranges = {
   runsMax: [1, 2 ** 30],
 } as const
 
-export function isInRange(name: keyof typeof ranges, value: unknown): value is number {
-  return Number.isInteger(value) && (value as number) >= ranges[name][0] && (value as number) <= ranges[name][1]
+export function isInRange(name: keyof typeof queueOptionRanges, value: unknown): value is number {
+  return (
+    Number.isInteger(value) && (value as number) >= queueOptionRanges[name][0] && (value as number) <= queueOptionRanges[name][1]
+  )
 }
 
-export function rangeMessage(name: keyof typeof ranges): string {
-  return `expected a whole number from ${ranges[name][0]} to ${ranges[name][1]}`
+export function rangeMessage(name: keyof typeof queueOptionRanges): string {
+  return `expected a whole number from ${queueOptionRanges[name][0]} to ${queueOptionRanges[name][1]}`
 }
 
 export const queueNameMessage = `expected text of 1 to ${nameBytesMax} bytes without control characters`

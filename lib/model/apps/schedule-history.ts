@@ -1,5 +1,5 @@
 /** Decides which times of a schedule may still start. Pure. */
-import type { DutyRecord, Span } from './lease.js'
+import type { DutyRecord, ScheduledRange } from './lease.js'
 
 /** One high-water mark would be enough for safety. But a clock that once jumped a year ahead would then block the whole year. */
 const spansMax = 8
@@ -7,7 +7,7 @@ const spansMax = 8
 const startsMax = 5
 
 /** Adds a span. Beyond `spansMax`, closes the smallest gap, so the result always covers at least what was added. */
-export function withSpan(spans: readonly Span[], added: Span): readonly Span[] {
+export function withSpan(spans: readonly ScheduledRange[], added: ScheduledRange): readonly ScheduledRange[] {
   const sorted = [...spans, added].sort((a, b) => a.fromMs - b.fromMs)
   if (sorted.length <= spansMax) return sorted
   const gaps = sorted.slice(1).map((span, at) => span.fromMs - sorted[at]!.toMs)

@@ -1,25 +1,25 @@
 import { backlogMax, batchBytes, batchMessagesMax } from './topic.js'
 
-export interface Sized {
+export interface BacklogItem {
   readonly data: Uint8Array
 }
 
 /** About what a message costs besides its data: its topic, its sender and its entry. */
 const messageBytes = 512
 
-export function backlogBytesOf({ data }: Sized): number {
+export function backlogBytesOf({ data }: BacklogItem): number {
   return data.length + messageBytes
 }
 
 /** A queue of messages within `backlogMax`. Messages are numbered from 1. Pure. */
-export class Backlog<Item extends Sized> {
+export class MessageBacklog<Item extends BacklogItem> {
   readonly #items = new Map<number, Item>()
   #newest = 0
   #bytes = 0
 
   /** A backlog that continues another's numbering. @param items Its last messages, oldest first. */
-  static endingAt<Item extends Sized>(newest: number, items: readonly Item[]): Backlog<Item> {
-    const backlog = new Backlog<Item>()
+  static endingAt<Item extends BacklogItem>(newest: number, items: readonly Item[]): MessageBacklog<Item> {
+    const backlog = new MessageBacklog<Item>()
     backlog.#newest = newest - items.length
     for (const item of items) backlog.push(item)
     return backlog
@@ -48,7 +48,7 @@ export class Backlog<Item extends Sized> {
     while (this.bufferedBytes > bytesMax) this.shift()
   }
 
-  hasCapacityFor({ data }: Sized): boolean {
+  hasCapacityFor({ data }: BacklogItem): boolean {
     return this.#items.size < backlogMax.messages && this.#bytes + data.length <= backlogMax.bytes
   }
 

@@ -28,7 +28,7 @@ interface Stage {
   readonly needs: Stage[]
 }
 
-export interface Instruction {
+export interface DockerfileInstruction {
   readonly line: number
   /** In upper case. For `ONBUILD`, the instruction that follows. */
   readonly name: string
@@ -101,8 +101,8 @@ function directivesOf(lines: readonly string[]): ReadonlyMap<string, string> {
   return directives
 }
 
-function instructionsOf(lines: readonly string[], continuation: string): readonly Instruction[] {
-  const instructions: Instruction[] = []
+function instructionsOf(lines: readonly string[], continuation: string): readonly DockerfileInstruction[] {
+  const instructions: DockerfileInstruction[] = []
   for (let at = 0; at < lines.length; ) {
     const line = at + 1
     let text = ''
@@ -139,14 +139,14 @@ function heredocEnds(words: readonly string[]): readonly string[] {
   })
 }
 
-function buildKitSyntaxOf({ line, name, flags, hasHeredoc }: Instruction): string | undefined {
+function buildKitSyntaxOf({ line, name, flags, hasHeredoc }: DockerfileInstruction): string | undefined {
   if (hasHeredoc) return `the heredoc in line ${line}`
   const known = Object.hasOwn(classicFlags, name) ? classicFlags[name] : undefined
   const flag = known && flags.map((each) => each.slice(2).replace(/=.*/s, '')).find((each) => each && !known.includes(each))
   return flag && `${name} --${flag} in line ${line}`
 }
 
-function stagesOf(instructions: readonly Instruction[], args: Readonly<Record<string, string>>): readonly Stage[] {
+function stagesOf(instructions: readonly DockerfileInstruction[], args: Readonly<Record<string, string>>): readonly Stage[] {
   const values = new Map(Object.entries(args))
   const expand = (word: string): string => expandArgs(word, values)
   const stages: Stage[] = []

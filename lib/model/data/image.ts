@@ -2,7 +2,7 @@
 
 import { driverPhrases } from '../legacy-text/tasks.js'
 import { type InNamespace, inNamespace } from '../tenants/namespace.js'
-import { invalid } from '../validate.js'
+import { invalidSpecError } from '../validate.js'
 
 export const dockerHub = 'docker.io'
 
@@ -83,7 +83,7 @@ export function parseImage(image: string, path = 'task.image'): ImageReference {
   const reference = readImage(image)
   if (reference !== undefined) return reference
   const message = `expected [registry/]name[:tag][@sha256:digest] with the name in lower case, got ${JSON.stringify(image)}`
-  throw invalid(path, message, image)
+  throw invalidSpecError(path, message, image)
 }
 
 /** One spelling for all references to the same image. A digest makes the tag irrelevant. */
@@ -96,7 +96,7 @@ export function parseRegistry(input: string): string {
   const host = canonicalHost(input.replace(/^https?:\/\//, '').replace(/\/[^@]*$/, ''))
   if (hostForm.test(host)) return host
   // The text is not echoed, because a URL may contain a password.
-  throw invalid('registry', 'expected a host such as ghcr.io or registry.example.com:5000', undefined)
+  throw invalidSpecError('registry', 'expected a host such as ghcr.io or registry.example.com:5000', undefined)
 }
 
 function canonicalHost(input: string): string {

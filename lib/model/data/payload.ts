@@ -3,7 +3,7 @@
  */
 import { SkeinError } from '../../base/errors.js'
 import type { NamedHead } from '../head.js'
-import { check, invalid, text } from '../validate.js'
+import { checkSchema, invalidSpecError, text } from '../validate.js'
 
 export type PayloadKind = 'secret' | 'config'
 
@@ -39,7 +39,7 @@ export const payloadNameSchema = text(nameForm, expectedName)
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkPayloadName(value: unknown, path = 'name'): string {
-  return check(payloadNameSchema, value, path)
+  return checkSchema(payloadNameSchema, value, path)
 }
 
 /**
@@ -47,8 +47,8 @@ export function checkPayloadName(value: unknown, path = 'name'): string {
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the data is empty or not bytes, ERR_SKEIN_TOO_LARGE
  */
 export function checkPayload(kind: PayloadKind, data: unknown): Uint8Array {
-  if (!(data instanceof Uint8Array)) throw invalid('data', 'expected bytes or a text', undefined)
-  if (data.length === 0) throw invalid('data', 'expected at least one byte; is the file empty?', undefined)
+  if (!(data instanceof Uint8Array)) throw invalidSpecError('data', 'expected bytes or a text', undefined)
+  if (data.length === 0) throw invalidSpecError('data', 'expected at least one byte; is the file empty?', undefined)
   rejectLargePayload(kind, data.length, payloadBytesMax[kind])
   return data
 }

@@ -5,7 +5,7 @@ import type { Node } from '../nodes/node.js'
 import type { VolumeBinding } from './volume.js'
 
 /** A part of the cluster's record. A backup leaves it out. */
-export interface Rebuild {
+export interface RebuildRecord {
   /** The name of the run. */
   readonly run: string
   /** What nodes get that join under an old name. Placeholder records would be listed as down for as long as none does. */

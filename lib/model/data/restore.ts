@@ -1,6 +1,6 @@
 /** The legs of a restore over existing data, and the copies that they write. */
 
-import { ageText, type RestoreLeg, type Safeguards, type Transfer } from './transfer.js'
+import { ageText, type RestoreLeg, type RestoreSafeguards, type Transfer } from './transfer.js'
 import { shellName } from './volume.js'
 
 export const safeguardsLevel = 6
@@ -20,7 +20,7 @@ export function legIdsOf({ id, leg }: Transfer): readonly string[] {
   return leg === undefined ? [id] : Object.values(suffixes).map((suffix) => id + suffix)
 }
 
-export function firstLegOf({ isStaged, saved }: Safeguards): RestoreLeg {
+export function firstLegOf({ isStaged, saved }: RestoreSafeguards): RestoreLeg {
   return isStaged ? 'fetch' : saved.length > 0 ? 'save' : 'write'
 }
 

@@ -12,7 +12,7 @@ export const slotVolumesLevel = 8
 export const slotVolumeKinds = ['image', 'anonymous', 'compose-anonymous'] as const
 export type SlotVolumeKind = (typeof slotVolumeKinds)[number]
 
-export const holds = ['none', 'transfer', 'database'] as const
+export const bindingHoldKinds = ['none', 'transfer', 'database'] as const
 
 /** What a binding has that skein made by itself. Without it, the binding of a slot's volume is an ordinary one. */
 export interface AutomaticBinding {
@@ -23,7 +23,7 @@ export interface AutomaticBinding {
    * Why the slot's tasks run only on the volume's node. With `none` the binding is loose, and gives way. `transfer` lasts from the
    * beginning of a move or a restore until a task runs with the data.
    */
-  readonly hold: (typeof holds)[number]
+  readonly hold: (typeof bindingHoldKinds)[number]
   /** The ids of the task that was last given the volume, and of those that had not ended then. */
   readonly tasks: readonly string[]
   /** When a task was last given the volume. 0 for a volume that was only found. */
@@ -37,7 +37,7 @@ export interface AutomaticBinding {
 }
 
 /** What a data copy has that was a slot's volume. It expires unless its slot may still return to it. */
-export interface Retirement {
+export interface VolumeRetirement {
   /** The id of the service. */
   readonly service: string
   /** A single replica has started without this data. */

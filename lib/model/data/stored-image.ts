@@ -2,7 +2,7 @@
 import { SkeinError } from '../../base/errors.js'
 import type { Node } from '../nodes/node.js'
 import { isScopedImage, type Scoped, scopedImage } from '../tenants/scope.js'
-import { invalid } from '../validate.js'
+import { invalidSpecError } from '../validate.js'
 import { blobDigestForm, type ImageFacts } from './blob.js'
 import { dockerHub, type LocalImage, parseImage } from './image.js'
 
@@ -19,7 +19,7 @@ const alsoRuns: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' 
 /** One spelling for a name in the built-in registry, such as `web:latest`. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function tagName(image: string): string {
   const { registry, repository, tag, digest } = parseImage(image, 'image')
-  if (digest !== undefined) throw invalid('image', 'expected a name with a tag, and no digest', image)
+  if (digest !== undefined) throw invalidSpecError('image', 'expected a name with a tag, and no digest', image)
   return `${registry === dockerHub ? repository.replace(/^library\//, '') : `${registry}/${repository}`}:${tag}`
 }
 
@@ -50,7 +50,11 @@ export function readImageConfig(bytes: Uint8Array): ImageFacts {
   const isWord = (each: unknown): boolean => typeof each === 'string' && /^\w{1,20}$/.test(each)
   if (isWord(os) && isWord(architecture) && Array.isArray(layers) && layers.length <= layersMax && layers.every(isDigest))
     return { platform: `${os}/${architecture}`, layers }
-  throw invalid('image', `its configuration must name a platform and at most ${layersMax} layers; build it again`, undefined)
+  throw invalidSpecError(
+    'image',
+    `its configuration must name a platform and at most ${layersMax} layers; build it again`,
+    undefined,
+  )
 }
 
 function jsonIn(bytes: Uint8Array): unknown {

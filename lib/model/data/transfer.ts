@@ -1,7 +1,7 @@
 /** Moves, copies and restores of bound data, and the data copies that they leave on nodes. */
 
 import type { InNamespace } from '../tenants/namespace.js'
-import type { Retirement } from './slot-volume.js'
+import type { VolumeRetirement } from './slot-volume.js'
 import { isPath, sourceOf } from './volume.js'
 
 /** `return` takes a move back, to the source that was kept. An import ends with a `restore`. */
@@ -44,7 +44,7 @@ export interface TransferPart {
 export type RestoreLeg = 'fetch' | 'save' | 'write' | 'revert'
 
 /** How a restore protects the data that it overwrites. */
-export interface Safeguards {
+export interface RestoreSafeguards {
   /** The copy is fetched into a volume of the target first. */
   readonly isStaged: boolean
   /** The sources that the undo copy holds. Empty if there is no undo copy. */
@@ -68,7 +68,7 @@ export interface TransferPlan {
   /** For a scheduled copy: the wall clock time at which it began. */
   readonly scheduledAtMs?: number
   /** For a restore over existing data, from level 6. */
-  readonly safeguards?: Safeguards
+  readonly safeguards?: RestoreSafeguards
   /** For a restore: what its operator should know before a task stops. */
   readonly warnings?: readonly string[]
   /** For a move, from level 8: the stack that changes its node with the data, and those of its project files that `to` has. */
@@ -150,7 +150,7 @@ export interface DataCopy extends NodeRef, InNamespace, SnapshotCosts {
   /** Of a `copy`: what a restore has overwritten. It has `expiresAtMs`, counts towards no quota or `keep`, and blocks no removal. */
   readonly isUndo?: boolean
   /** It counts towards no quota, and blocks no removal. From level 8. */
-  readonly retired?: Retirement
+  readonly retired?: VolumeRetirement
   /** Its node is to delete it. This is never taken back. */
   readonly isDropped?: boolean
 }
@@ -179,7 +179,7 @@ export function isWithin(inner: string, outer: string): boolean {
   return inner === outer || (isPath(outer) && inner.startsWith(outer === '/' ? outer : `${outer}/`))
 }
 
-export function overlaps(a: string, b: string): boolean {
+export function sourcesOverlap(a: string, b: string): boolean {
   return isWithin(a, b) || isWithin(b, a)
 }
 

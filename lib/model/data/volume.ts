@@ -3,7 +3,7 @@
 import { posix } from 'node:path'
 import { oneOffLabel, preDeployLabels } from '../spec/one-off.js'
 import type { ResolvedServiceSpec } from '../spec/service.js'
-import { type Explained, hasReason } from '../tasks/task-status.js'
+import { hasReason, type TaskWithReason } from '../tasks/task-status.js'
 import { fillTemplates, hasTemplate, withServiceValues } from '../tasks/task-templates.js'
 import { ownerOf, type Scoped, scopeOf } from '../tenants/scope.js'
 import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from './files.js'
@@ -49,7 +49,7 @@ export const acceptedWritersLevel = 8
 export const unseenMark = 'unseen'
 
 /** True while the task's node may not mount its data. */
-export function waitsForData(task: Explained): boolean {
+export function waitsForData(task: TaskWithReason): boolean {
   return hasReason(task, 'waiting-for-data')
 }
 

@@ -1,7 +1,7 @@
 /** Validates node names, labels and descriptions that come from peers and operators. */
 
 import { labelsSchema, nameSchema } from '../spec/spec-values.js'
-import { check, flag, integerInRange, listOf, mapOf, oneOf, openObject, optional, plainData, text } from '../validate.js'
+import { checkSchema, flag, integerInRange, listOf, mapOf, oneOf, openObject, optional, plainData, text } from '../validate.js'
 import { genericCountsSchema } from './generic.js'
 import type { DriverStatus, NodeDescription } from './node.js'
 import { setAsideReasons, setAsideReportedMax } from './set-aside.js'
@@ -47,12 +47,12 @@ const descriptionSchema = openObject({
 
 /** A node's name. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkNodeName(value: unknown, path = 'name'): string {
-  return check(text(nodeNameForm, expectedNodeName), value, path)
+  return checkSchema(text(nodeNameForm, expectedNodeName), value, path)
 }
 
 /** Labels of a node. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC with the label's path */
 export function checkLabels(value: unknown, path = 'labels'): Readonly<Record<string, string>> {
-  return check(labelsSchema, plainData(value, path), path)
+  return checkSchema(labelsSchema, plainData(value, path), path)
 }
 
 /** The description that a peer sends when it registers. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
@@ -63,7 +63,7 @@ export function checkNodeDescription(value: unknown, path = 'description'): Node
     driverStatus = {},
     driverAbilities = {},
     ...rest
-  } = check(descriptionSchema, plainData(value, path), path)
+  } = checkSchema(descriptionSchema, plainData(value, path), path)
   // Keeping only offered drivers bounds the size.
   const statuses = Object.entries(driverStatus).filter(([name]) => rest.drivers.includes(name)) as [string, DriverStatus][]
   const declared = Object.entries(driverAbilities).filter(([name]) => rest.drivers.includes(name))

@@ -6,7 +6,7 @@ import type { Node } from './node.js'
 export const dialLevel = 6
 
 /** The result of one node's attempt to open a new link to another. Nodes are named by id. */
-export interface Dial {
+export interface DialResult {
   readonly from: string
   readonly to: string
   readonly address: string
@@ -20,17 +20,20 @@ export interface DialReport {
   /** The voters that respond. */
   readonly answering: readonly string[]
   /** The dials between managers, and those from and to each node with a failed dial. */
-  readonly dials: readonly Dial[]
+  readonly dials: readonly DialResult[]
   /** The nodes that are up, and of which a dial has no result. */
   readonly untried: readonly string[]
 }
 
-export type Pair = readonly [string, string]
+export type NodePair = readonly [string, string]
 
 /** A link carries both directions, so one good dial joins a pair. It is `cut` once both dials have failed. */
-export function evaluatePairs(nodes: readonly string[], dials: readonly Dial[]): Record<'cut' | 'unknown', readonly Pair[]> {
+export function evaluatePairs(
+  nodes: readonly string[],
+  dials: readonly DialResult[],
+): Record<'cut' | 'unknown', readonly NodePair[]> {
   const passes = new Map(dials.map(({ from, to, fault }) => [`${from} ${to}`, fault === undefined]))
-  const pairs = { cut: [] as Pair[], unknown: [] as Pair[] }
+  const pairs = { cut: [] as NodePair[], unknown: [] as NodePair[] }
   for (const [at, a] of nodes.entries())
     for (const b of nodes.slice(at + 1)) {
       const both = [passes.get(`${a} ${b}`), passes.get(`${b} ${a}`)]
@@ -45,11 +48,11 @@ export function evaluatePairs(nodes: readonly string[], dials: readonly Dial[]):
  * An election is certain only among a majority that all reach each other, because any of them may have the longest log. The
  * largest such groups have a member in common while they are a majority, so the worst loss shrinks them all.
  */
-export function failureTolerance(voters: number, responsive: readonly string[], cut: readonly Pair[]): number {
+export function failureTolerance(voters: number, responsive: readonly string[], cut: readonly NodePair[]): number {
   return largestGroup(responsive, cut) - (Math.floor(voters / 2) + 1)
 }
 
-function largestGroup(nodes: readonly string[], cut: readonly Pair[]): number {
+function largestGroup(nodes: readonly string[], cut: readonly NodePair[]): number {
   const left = cut.filter((pair) => pair.every((node) => nodes.includes(node)))
   const [node] = left[0] ?? []
   if (node === undefined) return nodes.length
@@ -61,12 +64,15 @@ function largestGroup(nodes: readonly string[], cut: readonly Pair[]): number {
   return others.length - reached.length === 1 ? withNode : Math.max(withNode, largestGroup(others, left))
 }
 
-export function isFailed({ fault, isInferred }: Dial): boolean {
+export function isFailed({ fault, isInferred }: DialResult): boolean {
   return fault !== undefined && !isInferred
 }
 
 /** By the id of a manager, the workers that have failed to dial each of the other managers. */
-export function dependants(managers: readonly string[], dials: readonly Dial[]): ReadonlyMap<string, readonly string[]> {
+export function dependentWorkers(
+  managers: readonly string[],
+  dials: readonly DialResult[],
+): ReadonlyMap<string, readonly string[]> {
   const left = new Map<string, readonly string[]>()
   for (const { from, to } of dials.filter(isFailed)) {
     const rest = (left.get(from) ?? managers).filter((each) => each !== to)
@@ -76,7 +82,7 @@ export function dependants(managers: readonly string[], dials: readonly Dial[]):
   return new Map(managers.map((manager) => [manager, workersOf(manager)]))
 }
 
-export function describeCut(cut: readonly Pair[], nameOf: (node: string) => string): string {
+export function describeCut(cut: readonly NodePair[], nameOf: (node: string) => string): string {
   return `${listOf(cut.map((pair) => pair.map(nameOf).sort().join(' and ')).sort())} cannot dial each other`
 }
 

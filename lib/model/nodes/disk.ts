@@ -16,7 +16,7 @@ export interface WriteHold {
 }
 
 /** A node without data and holds has no record. */
-export interface Disk {
+export interface DiskRecord {
   readonly node: string
   /** `atMs` is the time at which the size was recorded. */
   readonly sizes: readonly (DataSize & { readonly atMs: number })[]

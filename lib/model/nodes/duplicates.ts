@@ -1,13 +1,13 @@
 /** Second clusters and clones that a manager finds at the addresses of its join string. Pure. */
 
-export interface Duplicate {
+export interface DuplicatePeer {
   readonly address: string
   /** `clone`: another process runs as this very node. */
   readonly kind: 'cluster' | 'clone'
 }
 
 /** Two live processes have claimed one node. `holder` and `refused` are their hosts. */
-export interface Rivalry {
+export interface NodeIdConflict {
   readonly node: string
   readonly holder: string
   readonly refused: string
@@ -17,11 +17,11 @@ export const probeEveryMs = 15_000
 /** A cluster of this age has little to lose, and is probably the accident. */
 const youngMs = 300_000
 
-export class Duplicates {
-  #found: readonly Duplicate[] = []
+export class DuplicatePeers {
+  #found: readonly DuplicatePeer[] = []
   #wasYoung = false
 
-  get found(): readonly Duplicate[] {
+  get found(): readonly DuplicatePeer[] {
     return this.#found
   }
 
@@ -31,13 +31,13 @@ export class Duplicates {
   }
 
   /** Replaces the results with those of the latest round of probes. */
-  update(found: readonly Duplicate[], clusterAgeMs: number): void {
+  update(found: readonly DuplicatePeer[], clusterAgeMs: number): void {
     if (this.#found.length === 0) this.#wasYoung = clusterAgeMs < youngMs
     this.#found = found
   }
 }
 
-export function describeDuplicates(found: readonly Duplicate[]): Record<'title' | 'detail' | 'remedy', string> {
+export function describeDuplicates(found: readonly DuplicatePeer[]): Record<'title' | 'detail' | 'remedy', string> {
   const what = found.some(({ kind }) => kind === 'clone') ? 'A clone of this manager' : 'A second cluster'
   return {
     title: `${what} is running at ${found.map(({ address }) => address).join(', ')}`,

@@ -1,6 +1,6 @@
 /** Generic resources are whole, countable things of a node, such as GPUs. The leader counts them, and each node hands out the ids. */
 import * as v from 'valibot'
-import { check, integerInRange, listOf, mapOf, plainData, refine, text, textOr } from '../validate.js'
+import { checkSchema, integerInRange, listOf, mapOf, plainData, refine, text, textOr } from '../validate.js'
 
 /** What one task reserves, by kind. `all` is everything that its node has of the kind, and at least one. */
 export type GenericNeeds = Readonly<Record<string, number | 'all'>>
@@ -41,7 +41,7 @@ const declaredSchema = refine(
 
 /** Validates what a node declares. A count of n stands for the ids 0 to n - 1. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function declaredIds(value: unknown, path: string): GenericIds {
-  const declared = Object.entries(check(declaredSchema, plainData(value, path), path))
+  const declared = Object.entries(checkSchema(declaredSchema, plainData(value, path), path))
   return Object.fromEntries(
     declared.map(([name, input]) => [
       name,

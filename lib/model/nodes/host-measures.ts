@@ -9,7 +9,7 @@ const mebibyte = 1024 ** 2
 export const stalledAfterMs = 10_000
 
 /** The thresholds at which a value needs attention (`watch`) and at which it blocks stopping a peer (`stop`). */
-export const limits = {
+export const hostThresholds = {
   certificateLeftMs: {
     // Nodes renew with over 80 days left, workers without a directory with 12. Less means that renewal keeps failing.
     watch: 2 * dayMs,
@@ -58,29 +58,29 @@ export interface HostMeasure {
 
 export const hostMeasures = {
   certificates: {
-    limits: limits.certificateLeftMs,
+    limits: hostThresholds.certificateLeftMs,
     badness: 'low',
     value: ({ certificateEnds }, wallMs) => certificateEnds && certificateEnds.getTime() - wallMs,
-    describe: (left) => (left <= 0 ? 'has one that ended' : `has one for ${span(left)}`),
+    describe: (left) => (left <= 0 ? 'has one that ended' : `has one for ${formatRoundedDuration(left)}`),
     remedy: 'see why it is not renewed in the log of that peer',
   },
   clocks: {
-    limits: limits.clockMs,
+    limits: hostThresholds.clockMs,
     badness: 'high',
     value: ({ clockAheadMs }) => clockAheadMs && Math.abs(clockAheadMs),
-    describe: (off, { clockAheadMs = 0 }) => `is ${span(off)} ${clockAheadMs > 0 ? 'ahead' : 'behind'}`,
+    describe: (off, { clockAheadMs = 0 }) => `is ${formatRoundedDuration(off)} ${clockAheadMs > 0 ? 'ahead' : 'behind'}`,
     remedy: 'have it set by NTP',
   },
   log: {
-    limits: limits.syncMs,
+    limits: hostThresholds.syncMs,
     badness: 'high',
     // The average of a stalled disk is out of date, and must not forbid the restart that may repair it.
     value: ({ syncMs, writeAgeMs = 0 }) => (writeAgeMs < stalledAfterMs ? syncMs : undefined),
-    describe: (ms) => `takes ${span(ms)} to write and sync`,
+    describe: (ms) => `takes ${formatRoundedDuration(ms)} to write and sync`,
     remedy: 'give it a faster disk, or one that nothing else keeps busy',
   },
   disks: {
-    limits: limits.diskFreeBytes,
+    limits: hostThresholds.diskFreeBytes,
     badness: 'low',
     value: ({ diskFreeBytes }) => diskFreeBytes,
     describe: (free) => `has ${formatMemory(free)} free`,
@@ -101,7 +101,7 @@ export function listOf(texts: readonly string[]): string {
 }
 
 /** Formats a duration, rounded to one unit. */
-export function span(ms: number): string {
+export function formatRoundedDuration(ms: number): string {
   if (ms < 1_000) return `${Math.round(ms)} ms`
   if (ms < 2 * minuteMs) return `${Math.round(ms / 1_000)} s`
   if (ms < 2 * hourMs) return `${Math.round(ms / minuteMs)} min`

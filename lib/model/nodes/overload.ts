@@ -3,7 +3,7 @@
  * event loop, so while it lags, slow syncs and timeouts say nothing about either. Pure.
  */
 
-import { limits, listOf, span } from './host-measures.js'
+import { formatRoundedDuration, hostThresholds, listOf } from './host-measures.js'
 
 /** One Raft tick by default. A call needs several turns of the event loop, and waits this long for each. */
 export const lagLimitMs = 100
@@ -11,7 +11,7 @@ export const lagLimitMs = 100
 export const ticksPerSync = 4
 const busyCpu = 0.9
 
-export interface Load {
+export interface LoadSignals {
   readonly cpu?: number
   readonly sustainedLagMs?: number
   readonly syncMs?: number | undefined
@@ -20,19 +20,19 @@ export interface Load {
 
 interface LoadedNode {
   readonly name: string
-  readonly load?: Load | undefined
+  readonly load?: LoadSignals | undefined
 }
 
 /** True if the lag exceeds its limit, or explains a slow log. */
-export function isLagging({ sustainedLagMs = 0, syncMs = 0 }: Load = {}): boolean {
-  return sustainedLagMs >= lagLimitMs || (syncMs >= limits.syncMs.watch && ticksPerSync * sustainedLagMs >= syncMs)
+export function isLagging({ sustainedLagMs = 0, syncMs = 0 }: LoadSignals = {}): boolean {
+  return sustainedLagMs >= lagLimitMs || (syncMs >= hostThresholds.syncMs.watch && ticksPerSync * sustainedLagMs >= syncMs)
 }
 
 export function describeLag({ name, load: { sustainedLagMs = 0, cpu = 0 } = {} }: LoadedNode): string {
-  return `the event loop of ${name} lags by ${span(sustainedLagMs)} (host CPU ${Math.round(100 * cpu)} %)`
+  return `the event loop of ${name} lags by ${formatRoundedDuration(sustainedLagMs)} (host CPU ${Math.round(100 * cpu)} %)`
 }
 
-export function lagRemedy({ cpu = 0 }: Load = {}): string {
+export function lagRemedy({ cpu = 0 }: LoadSignals = {}): string {
   const blocked = "if an app blocks the peer's thread, use createPeer({ thread: true })"
   return cpu >= busyCpu
     ? `find what uses the CPU with skein top, then limit or move it, or add CPUs; ${blocked}`

@@ -9,7 +9,7 @@ import { hashText, mixBits } from '../../base/hash.js'
 import type { Subnet } from '../traffic/subnet.js'
 
 /** A part of a subnet whose addresses only one node may use. */
-export interface Block {
+export interface AddressBlock {
   readonly network: string
   /** The network's whole subnet. It stays reserved until the blocks of a removed network are gone. */
   readonly subnet: string
@@ -34,7 +34,7 @@ export interface AddressLease {
 /** What allocation knows about one network. */
 export interface AddressSpace {
   readonly subnet: Subnet
-  readonly blocks: readonly Block[]
+  readonly blocks: readonly AddressBlock[]
   /** All nodes have confirmed the withdrawals up to this log index. */
   readonly confirmedAt: number
   /** After a recovery from older state, a node may use blocks that the store has forgotten. No block changes owner until it reports. */
@@ -42,7 +42,7 @@ export interface AddressSpace {
   leasesOf(node: string): readonly AddressLease[]
 }
 
-export interface Allocation {
+export interface AddressAllocation {
   readonly address: number
   /** The index of the block that the node must get first. */
   readonly newBlock?: number
@@ -67,7 +67,7 @@ export function blockIndexOf(subnet: Subnet, address: number): number {
   return Math.floor((address - subnet.first) / blockSizeOf(subnet))
 }
 
-export function isActive({ withdrawnAt }: Block): boolean {
+export function isActive({ withdrawnAt }: AddressBlock): boolean {
   return withdrawnAt === undefined
 }
 
@@ -79,11 +79,11 @@ export function isInUse({ releasedAt }: AddressLease): boolean {
  * A slot gets its last address on this node if that is free, because clustered servers remember each other's addresses. Otherwise it
  * gets the address that has been unused longest. Undefined if the node can get no address.
  */
-export function allocate(
+export function allocateAddress(
   space: AddressSpace,
   node: string,
   task: Pick<AddressLease, 'service' | 'slot'>,
-): Allocation | undefined {
+): AddressAllocation | undefined {
   const leases = new Map(space.leasesOf(node).map((lease) => [lease.address, lease]))
   const choose = (indexes: readonly number[]): number | undefined => {
     const releasedAt = (address: number): number => leases.get(address)?.releasedAt ?? 0
@@ -109,7 +109,7 @@ export function capacityOf(space: AddressSpace, node: string): number {
 }
 
 /** The empty blocks to take from their nodes. Nodes keep them until no spare block is left, so that routes seldom change. */
-export function blocksToWithdraw({ subnet, blocks, leasesOf }: AddressSpace): readonly Block[] {
+export function blocksToWithdraw({ subnet, blocks, leasesOf }: AddressSpace): readonly AddressBlock[] {
   if (blocks.filter(isActive).length < blockCountOf(subnet)) return []
   const leases = [...new Set(blocks.map(({ node }) => node))].flatMap((node) => leasesOf(node).filter(isInUse))
   const used = new Set(leases.map(({ address }) => blockIndexOf(subnet, address)))
@@ -125,7 +125,7 @@ function nextBlock(space: AddressSpace, node: string): number | undefined {
 }
 
 /** A node can always take its own block back, because any remaining route still leads to it. */
-function mayTake({ confirmedAt, isFrozen }: AddressSpace, node: string, block: Block): boolean {
+function mayTake({ confirmedAt, isFrozen }: AddressSpace, node: string, block: AddressBlock): boolean {
   return !isFrozen && block.withdrawnAt !== undefined && (block.node === node || block.withdrawnAt <= confirmedAt)
 }
 

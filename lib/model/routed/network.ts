@@ -5,7 +5,7 @@
 import { hashText, mixBits } from '../../base/hash.js'
 import { type EngineNetwork, separatesContainers } from '../traffic/network.js'
 import { parseSubnet, type Subnet } from '../traffic/subnet.js'
-import { invalid } from '../validate.js'
+import { invalidSpecError } from '../validate.js'
 
 export const routedLevel = 9
 
@@ -66,18 +66,30 @@ function hexOf(id: string): string {
 export function checkRoutedEngine(engine: EngineNetwork = {}): void {
   const { existing, subnet, driverOptions = {} } = engine
   if (existing !== undefined)
-    throw invalid(
+    throw invalidSpecError(
       'engine.existing',
       'skein cannot route a network that it did not create; remove one of the two settings',
       existing,
     )
   if (separatesContainers(engine))
-    throw invalid('engine.driverOptions', 'containers on a routed network connect directly; remove enable_icc=false', undefined)
+    throw invalidSpecError(
+      'engine.driverOptions',
+      'containers on a routed network connect directly; remove enable_icc=false',
+      undefined,
+    )
   if (bridgeNameOption in driverOptions)
-    throw invalid('engine.driverOptions', `skein names the bridges of a routed network; remove ${bridgeNameOption}`, undefined)
+    throw invalidSpecError(
+      'engine.driverOptions',
+      `skein names the bridges of a routed network; remove ${bridgeNameOption}`,
+      undefined,
+    )
   const mtu = mtuOf(engine)
   if (!Number.isInteger(mtu) || mtu < mtuRange.min || mtu > mtuRange.max)
-    throw invalid('engine.driverOptions', `expected an MTU from ${mtuRange.min} to ${mtuRange.max}`, driverOptions[mtuOption])
+    throw invalidSpecError(
+      'engine.driverOptions',
+      `expected an MTU from ${mtuRange.min} to ${mtuRange.max}`,
+      driverOptions[mtuOption],
+    )
   if (subnet !== undefined) checkRange('engine.subnet', subnet, subnetSizeMin)
 }
 
@@ -89,8 +101,8 @@ export function checkRoutedPool(pool: string): Subnet {
 function checkRange(path: string, text: string, sizeMin: number): Subnet {
   const range = parseSubnet(text)
   if (range === undefined || range.size < sizeMin || range.size > 2 ** 24)
-    throw invalid(path, `expected an IPv4 range from /8 to /${32 - Math.log2(sizeMin)} for a routed network`, text)
+    throw invalidSpecError(path, `expected an IPv4 range from /8 to /${32 - Math.log2(sizeMin)} for a routed network`, text)
   if (/^(0|127|169\.254|22[4-9]|2[3-5]\d)\./.test(text))
-    throw invalid(path, 'that range is reserved; choose a private one, such as 172.30.0.0/16', text)
+    throw invalidSpecError(path, 'that range is reserved; choose a private one, such as 172.30.0.0/16', text)
   return range
 }

@@ -63,7 +63,7 @@ export interface ScalingObstacle {
 }
 
 /** The present count of a service with `autoscale`. The resolved spec of the current version has the same count. */
-export interface Autoscaled {
+export interface AutoscaleRecord {
   readonly replicas: number
   /** When the count was last changed, and why. */
   readonly atMs: number

@@ -1,6 +1,6 @@
 /** A stack file's service with a Dockerfile, a command and volumes is a container only for a loader that asks the cluster. Pure. */
 
-import { invalid } from '../validate.js'
+import { invalidSpecError } from '../validate.js'
 import type { ServiceSpec } from './service.js'
 
 /** Marks such a container. Release 0.5.0, and `loadStack` without `services`, read the same file as a process. */
@@ -10,5 +10,5 @@ export const builtContainerLabel = 'skein.built-container'
 export function rejectAccidentalProcess({ name, labels }: ServiceSpec, { task }: ServiceSpec): void {
   if (labels?.[builtContainerLabel] === undefined || (task.image ?? task.driver) !== undefined) return
   const message = `${name} is a container, and this update would run its command on the host, without volumes; write \`x-skein-driver: docker\` or \`x-skein-driver: process\` in the stack file`
-  throw invalid('task.driver', message, undefined)
+  throw invalidSpecError('task.driver', message, undefined)
 }

@@ -8,21 +8,21 @@ export type NodeAttributes = Pick<Node, 'id' | 'name' | 'role' | 'labels' | 'des
 /** One parsed constraint; `text` is as the user wrote it, for explanations. */
 export interface Constraint {
   readonly text: string
-  readonly attribute: Attribute
+  readonly attribute: ConstraintAttribute
   readonly equal: boolean
   /** The value to compare with, in lower case and normalised like the node's attribute. */
   readonly value: string
 }
 
 /** A node property that a constraint or spread preference can refer to. */
-export type Attribute =
+export type ConstraintAttribute =
   | { readonly name: 'id' | 'hostname' | 'name' | 'role' | 'os' | 'arch' }
   | { readonly name: 'label'; readonly label: string }
 
 const keyForm = /^[a-z_][a-z0-9\-_.]+$/i
 const valueForm = /^[a-z0-9:\-_\s.*()?+[\]\\^$|/]+$/i
 const labelPrefix = 'node.labels.'
-const attributes: Readonly<Record<string, Attribute>> = {
+const attributes: Readonly<Record<string, ConstraintAttribute>> = {
   'node.id': { name: 'id' },
   'node.hostname': { name: 'hostname' },
   'node.name': { name: 'name' },
@@ -64,7 +64,7 @@ export function parseConstraints(texts: readonly string[], path = 'placement.con
  * Parses spread preferences: attributes over whose values tasks are evened out, in order.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC naming the preference
  */
-export function parseSpread(keys: readonly string[], path = 'placement.spread'): readonly Attribute[] {
+export function parseSpread(keys: readonly string[], path = 'placement.spread'): readonly ConstraintAttribute[] {
   return keys.map((key, index) => {
     const attribute = readAttribute(key.trim())
     if (attribute !== undefined) return attribute
@@ -89,12 +89,12 @@ function readConstraint(text: string): Constraint | string {
 }
 
 /** Parses spread keys and skips invalid ones, which validation of the spec has already refused. */
-export function readSpread(keys: readonly string[]): readonly Attribute[] {
+export function readSpread(keys: readonly string[]): readonly ConstraintAttribute[] {
   return keys.flatMap((key) => readAttribute(key.trim()) ?? [])
 }
 
 /** Keys are case-insensitive, but label names are case-sensitive. */
-function readAttribute(key: string): Attribute | undefined {
+function readAttribute(key: string): ConstraintAttribute | undefined {
   const lower = key.toLowerCase()
   if (lower.startsWith(labelPrefix)) {
     const label = key.slice(labelPrefix.length)
@@ -104,11 +104,11 @@ function readAttribute(key: string): Attribute | undefined {
 }
 
 /** The node's normalised, lower-case value of an attribute. A missing value is '', so that `!=` matches. */
-export function attributeOf(node: NodeAttributes, attribute: Attribute): string {
+export function attributeOf(node: NodeAttributes, attribute: ConstraintAttribute): string {
   return comparable(attribute, rawValue(node, attribute))
 }
 
-function rawValue(node: NodeAttributes, attribute: Attribute): string {
+function rawValue(node: NodeAttributes, attribute: ConstraintAttribute): string {
   switch (attribute.name) {
     case 'id':
       return node.id
@@ -127,20 +127,20 @@ function rawValue(node: NodeAttributes, attribute: Attribute): string {
   }
 }
 
-function comparable(attribute: Attribute, value: string): string {
+function comparable(attribute: ConstraintAttribute, value: string): string {
   const lower = value.toLowerCase()
   if (attribute.name === 'arch') return sameArch[lower] ?? lower
   if (attribute.name === 'os') return sameOs[lower] ?? lower
   return lower
 }
 
-export function meets(node: NodeAttributes, constraint: Constraint): boolean {
+export function meetsConstraint(node: NodeAttributes, constraint: Constraint): boolean {
   return (attributeOf(node, constraint.attribute) === constraint.value) === constraint.equal
 }
 
 /** True when the node meets all constraints. No node meets an invalid constraint. */
 export function meetsConstraints(node: NodeAttributes, texts: readonly string[]): boolean {
-  return readConstraints(texts).every((constraint) => typeof constraint !== 'string' && meets(node, constraint))
+  return readConstraints(texts).every((constraint) => typeof constraint !== 'string' && meetsConstraint(node, constraint))
 }
 
 /** Caches parsed lists, because the same spec is checked for every task. */

@@ -1,18 +1,18 @@
 /** Decides what `services.ensure` does. Specs carry no order, so a service remembers digests of the specs it has had. Pure. */
 import { createHash } from 'node:crypto'
-import type { Ensured, Service, ServiceSpec } from './service.js'
+import type { EnsureRecord, Service, ServiceSpec } from './service.js'
 import { declaredReplicas } from './service.js'
 
 /** A process whose spec is older than this many others would count as new. Each digest costs about 20 bytes in the record. */
 const digestsMax = 200
 
 /** Adds rather than replaces digests, so that concurrent callers lose none. */
-export function remembered(was: Ensured | undefined, { digests, replicas }: Ensured): Ensured {
+export function mergeEnsureRecords(was: EnsureRecord | undefined, { digests, replicas }: EnsureRecord): EnsureRecord {
   return { digests: [...new Set([...(was?.digests ?? []), ...digests])].slice(-digestsMax), replicas }
 }
 
 /** A rollback may restore the earlier count. That is not a scale, so the next new spec may still set the count. */
-export function ensuredAfterRollback({ spec, ensured }: Service, restored: ServiceSpec): Ensured | undefined {
+export function ensuredAfterRollback({ spec, ensured }: Service, restored: ServiceSpec): EnsureRecord | undefined {
   if (ensured === undefined || ensured.replicas !== declaredReplicas(spec)) return ensured
   return { ...ensured, replicas: declaredReplicas(restored) ?? 0 }
 }
@@ -21,8 +21,8 @@ export type EnsurePlan =
   /** The service has or had this spec. */
   | { readonly type: 'leave' }
   /** The service has this spec, which was set by other means. */
-  | { readonly type: 'remember'; readonly ensured: Ensured }
-  | { readonly type: 'write'; readonly spec: ServiceSpec; readonly ensured: Ensured }
+  | { readonly type: 'remember'; readonly ensured: EnsureRecord }
+  | { readonly type: 'write'; readonly spec: ServiceSpec; readonly ensured: EnsureRecord }
 
 /**
  * @param inputSpec The caller's spec, before its image is pinned. A tag that has moved therefore does not make a spec new.

@@ -1,7 +1,7 @@
 /** How a task's node finds out whether the task works. */
 
 import type { TaskReason } from '../reasons/task.js'
-import { type Explained, hasReason, type TaskStatus, taskReason } from '../tasks/task-status.js'
+import { hasReason, type TaskStatus, type TaskWithReason, taskReason } from '../tasks/task-status.js'
 
 /** At most one of `command`, `http`, `tcp` and `disabled`. With none, the times apply to the check of the task's image. */
 export interface HealthCheck {
@@ -104,7 +104,7 @@ export function startingReason(check: HealthCheck | undefined): TaskReason {
 }
 
 /** Like `healthDeadlineMs`, for the check that a starting task's node has reported. */
-export function reportedDeadlineMs(task: Explained): number {
+export function reportedDeadlineMs(task: TaskWithReason): number {
   const reason = taskReason(task)
   return reason.code === 'starting' && reason.allowedMs !== undefined ? reason.allowedMs + reportMs : 0
 }
@@ -113,15 +113,15 @@ export function reportedDeadlineMs(task: Explained): number {
  * True if the task fails either check, or has a reason that only a newer release understands. If it is still ready, it gets new
  * connections while no task of its service is healthy.
  */
-export function isFailing(task: Explained): boolean {
+export function isFailing(task: TaskWithReason): boolean {
   return hasReason(task, 'health-check-failing', 'program-exited', 'not-ready', 'unknown')
 }
 
-export function isUnready(task: Explained): boolean {
+export function isUnready(task: TaskWithReason): boolean {
   return hasReason(task, 'not-ready')
 }
 
-export function isDelayed(task: Explained): boolean {
+export function isDelayed(task: TaskWithReason): boolean {
   return hasReason(task, 'start-delayed')
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { invalid } from '../validate.js'
+import { invalidSpecError } from '../validate.js'
 import { readConstraints } from './constraints.js'
 import { rejectModeChange } from './resolve-mode.js'
 import { markChecked, resolveServiceSpec } from './resolve-service.js'
@@ -30,7 +30,7 @@ function rejectLimitOutOfReach({ restart: { delayMs, attemptsMax, windowMs } }: 
   if (windowMs === 0 || attemptsMax === 0 || windowMs > attemptsMax * delayMs) return
   const restarts = attemptsMax === 1 ? '1 restart' : `${attemptsMax} restarts`
   const message = `is too short for restart.attemptsMax: ${restarts}, each after a delay of ${delayMs} ms, never fall within ${windowMs} ms, so nothing would limit them; choose more than ${attemptsMax * delayMs} ms, a shorter restart.delayMs, or leave the window out to count all restarts`
-  throw invalid('restart.windowMs', message, windowMs)
+  throw invalidSpecError('restart.windowMs', message, windowMs)
 }
 
 /**

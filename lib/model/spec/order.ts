@@ -31,14 +31,14 @@ export function resolveDependency(input: string | Dependency): Required<Dependen
   return { service, condition, required }
 }
 
-export interface Awaiting {
+export interface DependentSpec {
   readonly name?: string
   readonly dependsOn?: readonly (string | Dependency)[]
   readonly placement?: { readonly with?: readonly string[] }
 }
 
 /** The services that must have tasks first. A task that runs with another service cannot be placed before that service. */
-export function namesAwaited({ name, dependsOn = [], placement }: Awaiting = {}): readonly string[] {
+export function namesAwaited({ name, dependsOn = [], placement }: DependentSpec = {}): readonly string[] {
   // `checkPlacement` has a better message for a service that names itself.
   const partners = placement?.with?.filter((other) => other !== name) ?? []
   return [...dependsOn.map((each) => resolveDependency(each).service), ...partners]

@@ -1,7 +1,7 @@
 /** Validates the mode of a service and fills in its defaults. */
 
 import { cronFault, defaultTimezone, timezoneFault } from '../apps/cron.js'
-import { invalid } from '../validate.js'
+import { invalidSpecError } from '../validate.js'
 import { scalesByItself } from './autoscale.js'
 import { modeName, type ResolvedMode, replicasMax, type ServiceMode } from './mode.js'
 import type { RestartPolicy, ServiceSpec } from './service.js'
@@ -17,43 +17,56 @@ const scheduleDefaults = { timezone: schedule.fields.timezone.default, overlap: 
 export function checkMode({ mode }: ServiceSpec): void {
   if (typeof mode !== 'object') return
   if ('schedule' in mode && !('job' in mode)) {
-    throw invalid('mode.schedule', 'only a job has a schedule; write mode: { job: { completions: 1 }, schedule }', undefined)
+    throw invalidSpecError(
+      'mode.schedule',
+      'only a job has a schedule; write mode: { job: { completions: 1 }, schedule }',
+      undefined,
+    )
   }
   if ('deadlineMs' in mode && !('job' in mode)) {
-    throw invalid('mode.deadlineMs', 'only a job has a deadline; write mode: { job: { completions: 1 }, deadlineMs }', undefined)
+    throw invalidSpecError(
+      'mode.deadlineMs',
+      'only a job has a deadline; write mode: { job: { completions: 1 }, deadlineMs }',
+      undefined,
+    )
   }
   if ('skipOnRollback' in mode && !('job' in mode)) {
-    throw invalid(
+    throw invalidSpecError(
       'mode.skipOnRollback',
       'only a job can be skipped; write mode: { job: { completions: 1 }, skipOnRollback }',
       undefined,
     )
   }
   const hasReplicas = Object.hasOwn(mode, 'replicas')
-  if (!hasReplicas && mode.job === undefined) throw invalid('mode.replicas', 'is missing; add it, or mode.job', undefined)
+  if (!hasReplicas && mode.job === undefined)
+    throw invalidSpecError('mode.replicas', 'is missing; add it, or mode.job', undefined)
   if (hasReplicas && mode.job !== undefined) {
-    throw invalid('mode.replicas', 'a job has no replicas; use mode.job.completions and mode.job.parallel', mode.replicas)
+    throw invalidSpecError(
+      'mode.replicas',
+      'a job has no replicas; use mode.job.completions and mode.job.parallel',
+      mode.replicas,
+    )
   }
   if (mode.schedule === undefined) return
   const { cron, timezone = defaultTimezone } = mode.schedule
   const inCron = cronFault(cron)
-  if (inCron !== undefined) throw invalid('mode.schedule.cron', inCron, cron)
+  if (inCron !== undefined) throw invalidSpecError('mode.schedule.cron', inCron, cron)
   const inTimezone = timezoneFault(timezone)
-  if (inTimezone !== undefined) throw invalid('mode.schedule.timezone', inTimezone, timezone)
+  if (inTimezone !== undefined) throw invalidSpecError('mode.schedule.timezone', inTimezone, timezone)
 }
 
 /** A slot means something different in each mode, so a service keeps its mode, as in Swarm. */
 export function rejectModeChange(was: ServiceSpec, spec: ServiceSpec): void {
   const [from, to] = [modeName(was.mode), modeName(spec.mode)]
   if (from === to) return
-  throw invalid('mode', `${was.name} is a ${from} service and cannot become ${to}; remove it and create it again`, to)
+  throw invalidSpecError('mode', `${was.name} is a ${from} service and cannot become ${to}; remove it and create it again`, to)
 }
 
 /** Scaling a job sets its completions, as in Swarm. */
 export function scaledMode({ name, mode, autoscale }: ServiceSpec, replicas: number): ServiceMode {
   if (autoscale !== undefined) throw scalesByItself(name, autoscale)
   if (typeof mode === 'string' || mode?.job === 'global') {
-    throw invalid(
+    throw invalidSpecError(
       'mode',
       `${name} is global and runs one task on each node; change its constraints instead of scaling it`,
       replicas,

@@ -8,7 +8,7 @@ import { secretsOfRoutes } from '../traffic/http-route.js'
 import { defaultNetwork, type NetworkRef } from '../traffic/network.js'
 import { resolvePorts } from '../traffic/resolve-ports.js'
 import { resolveRoutes } from '../traffic/resolve-routes.js'
-import { check, invalid, optional, plainData } from '../validate.js'
+import { checkSchema, invalidSpecError, optional, plainData } from '../validate.js'
 import { leastAwake } from './autoscale.js'
 import { checkAutoscale } from './checks/check-autoscale.js'
 import { checkBackup } from './checks/check-backup.js'
@@ -79,13 +79,13 @@ export function resolveServiceSpec(
 function checkSpec(value: unknown): ServiceSpec {
   if (typeof value === 'object' && value !== null && checked.has(value)) return value as ServiceSpec
   const plain = plainData(value, '')
-  check(specSchema, plain, '')
+  checkSchema(specSchema, plain, '')
   // Checked key by key above; the cast only drops valibot's "or undefined", which plainData has removed.
   const spec = plain as ServiceSpec
   checkMode(spec)
   checkOrder(spec)
   checkPlacement(spec)
-  check(optional(isContainer(spec.task) ? proxyLabelsSchema : labelsSchema), spec.labels, 'labels')
+  checkSchema(optional(isContainer(spec.task) ? proxyLabelsSchema : labelsSchema), spec.labels, 'labels')
   checkSecretTargets(spec)
   checkContainerTask(spec.task)
   checkMounts(spec.task)
@@ -98,13 +98,13 @@ function checkSecretTargets({ task }: ServiceSpec): void {
   for (const [index, use] of (task.secrets ?? []).entries()) {
     if (typeof use === 'string' || use.target === undefined) continue
     const schema = isContainer(task) ? filePath : fileName
-    check(schema, use.target, `task.secrets[${index}].target`)
+    checkSchema(schema, use.target, `task.secrets[${index}].target`)
   }
 }
 
 /** Names of services. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkName(value: unknown, path = 'name'): string {
-  return check(nameSchema, value, path)
+  return checkSchema(nameSchema, value, path)
 }
 
 function fillDefaults(spec: ServiceSpec, idOf: IdFinder, namespace: string | undefined): ResolvedServiceSpec {
@@ -163,7 +163,7 @@ function payloadRefs(kind: PayloadKind, uses: readonly PayloadUse[], idOf: IdFin
     const inTheWay = [...taken].find((each) => each === target || each.startsWith(`${target}/`) || target.startsWith(`${each}/`))
     if (inTheWay !== undefined) {
       const message = `another ${kind} is found under ${inTheWay} already; give this one a target of its own`
-      throw invalid(`task.${kind}s[${index}]`, message, target)
+      throw invalidSpecError(`task.${kind}s[${index}]`, message, target)
     }
     taken.add(target)
     return { id: idOf(kind, name), target, ...access }
@@ -173,7 +173,7 @@ function payloadRefs(kind: PayloadKind, uses: readonly PayloadUse[], idOf: IdFin
 function networkRefs(names: readonly string[], idOf: IdFinder): readonly NetworkRef[] {
   if (names.length === 0) return [{ id: idOf('network', defaultNetwork.name), name: defaultNetwork.name }]
   return names.map((name, index) => {
-    if (names.indexOf(name) < index) throw invalid(`task.networks[${index}]`, 'is named twice; name it once', name)
+    if (names.indexOf(name) < index) throw invalidSpecError(`task.networks[${index}]`, 'is named twice; name it once', name)
     return { id: idOf('network', name), name }
   })
 }
@@ -182,19 +182,19 @@ function networkRefs(names: readonly string[], idOf: IdFinder): readonly Network
 function requireCommand({ task }: ResolvedServiceSpec): void {
   const needsCommand = !abilitiesOf(task.driver).images
   if (task.command.length === 0 && needsCommand) {
-    throw invalid(
+    throw invalidSpecError(
       'task.command',
       `is missing; name what the ${task.driver} driver shall run, as a list: ["node", "server.js"]`,
       undefined,
     )
   }
   if (task.command[0]?.trim() === '')
-    throw invalid('task.command[0]', 'expected a file or function to run, got an empty text', '')
+    throw invalidSpecError('task.command[0]', 'expected a file or function to run, got an empty text', '')
 }
 
 function rejectLimitBelowReserve({ task: { reserve, limit } }: ResolvedServiceSpec): void {
   if (limit.cpuNanos !== undefined && limit.cpuNanos < reserve.cpuNanos) {
-    throw invalid(
+    throw invalidSpecError(
       'task.resources.limit.cpus',
       'is below resources.reserve.cpus; raise the limit or lower the reserve',
       limit.cpuNanos / 1e9,
@@ -202,6 +202,6 @@ function rejectLimitBelowReserve({ task: { reserve, limit } }: ResolvedServiceSp
   }
   if (limit.memoryBytes !== undefined && limit.memoryBytes < reserve.memoryBytes) {
     const message = 'is below resources.reserve.memoryBytes; raise the limit or lower the reserve'
-    throw invalid('task.resources.limit.memoryBytes', message, limit.memoryBytes)
+    throw invalidSpecError('task.resources.limit.memoryBytes', message, limit.memoryBytes)
   }
 }

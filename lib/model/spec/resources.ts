@@ -17,7 +17,7 @@ export function subtractResources(a: Resources, b: Resources): Resources {
 }
 
 /** True when `need` fits into `free` in every dimension. */
-export function fits(need: Resources, free: Resources): boolean {
+export function resourcesFit(need: Resources, free: Resources): boolean {
   return need.cpuNanos <= free.cpuNanos && need.memoryBytes <= free.memoryBytes
 }
 

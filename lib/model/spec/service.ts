@@ -7,7 +7,7 @@ import type { Mount } from '../data/mount.js'
 import type { FileAccess, PayloadRef } from '../data/payload.js'
 import type { VolumeBackup } from '../data/volume-backup.js'
 import type { GenericNeeds } from '../nodes/generic.js'
-import type { RunRecord, SkippedTimes } from '../tasks/job-run.js'
+import type { RunRecord, SkippedRuns } from '../tasks/job-run.js'
 import type { RebalanceRecord } from '../tasks/rebalance.js'
 import type { LastingChange, PortCheck, RetainedVersion, Rollout } from '../tasks/rollout.js'
 import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from '../tasks/rollout-policy.js'
@@ -18,8 +18,8 @@ import type { SettingGroup } from '../tenants/tenant.js'
 import type { ResolvedRoute, Route } from '../traffic/http-route.js'
 import type { NetworkRef } from '../traffic/network.js'
 import type { Port, ResolvedPort, TaskPort } from '../traffic/port.js'
-import type { Served } from '../traffic/served.js'
-import type { Autoscale, Autoscaled, ParkedSlot } from './autoscale.js'
+import type { ServedOverrides } from '../traffic/served.js'
+import type { Autoscale, AutoscaleRecord, ParkedSlot } from './autoscale.js'
 import type { ContainerSettings } from './container.js'
 import type { HealthCheck, ReadyCheck } from './health.js'
 import type { ResolvedMode, ServiceMode } from './mode.js'
@@ -290,7 +290,7 @@ export interface Service extends InNamespace {
   readonly version: number
   /** Set by `service.restart` of all tasks. Tasks of earlier spec versions are replaced even if their template is unchanged. */
   readonly restartedVersion?: number | undefined
-  readonly ensured?: Ensured | undefined
+  readonly ensured?: EnsureRecord | undefined
   /** The wall clock time at which the schedule last started a run. */
   readonly scheduledAtMs?: number | undefined
   /** The last spec version whose pre-deploy task succeeded. */
@@ -325,12 +325,12 @@ export interface Service extends InNamespace {
   readonly cancelled?: RunRecord
   /** When a run of the job last succeeded. */
   readonly succeededAtMs?: number
-  readonly skipped?: SkippedTimes
+  readonly skipped?: SkippedRuns
   /** Needs level 5, as does the next field. */
   readonly rebalance?: RebalanceRecord
   readonly shortage?: Shortage
   /** Set while the spec has `autoscale`. */
-  readonly autoscaled?: Autoscaled
+  readonly autoscaled?: AutoscaleRecord
   /**
    * Set while a slot with data is parked: all slots, in the order in which they are filled. Those that run come first, because a
    * backup has no tasks that would name them. Needs level 6.
@@ -340,7 +340,7 @@ export interface Service extends InNamespace {
   /** The handles of the moved tasks that have lately accepted a connection. Needs level 6. */
   readonly arrived?: readonly number[]
   /** Set while a route, port or certificate changes hands. Needs level 7. */
-  readonly served?: Served
+  readonly served?: ServedOverrides
   /** Set while the service is stopped. Needs level 8, as do the next two fields. */
   readonly stopped?: { readonly by: string; readonly atMs: number }
   /** Set while a start waits for dependencies. `changed`: also for the start gate of a new version, so that the old one does not run. */
@@ -354,7 +354,7 @@ export interface Service extends InNamespace {
 }
 
 /** What `services.ensure` remembers. See `model/spec/ensure`. */
-export interface Ensured {
+export interface EnsureRecord {
   /** Oldest first. */
   readonly digests: readonly string[]
   /** The count in the last ensured spec. A service with another count has been scaled. */

@@ -20,7 +20,7 @@ export interface FieldMetadata {
   readonly fields?: Readonly<Record<string, FieldMetadata>>
 }
 
-export interface Field extends FieldMetadata {
+export interface SpecField extends FieldMetadata {
   /** With `fields`, the default is an object of those fields, and a function receives that object's schema to wrap it. */
   readonly schema?: Schema | ((ofFields: Schema) => Schema)
   readonly isRequired?: true
@@ -28,39 +28,43 @@ export interface Field extends FieldMetadata {
   readonly tenant?: TenantRule
   /** Left out if it depends on other fields. See `withDefaults` for who applies it. */
   readonly default?: unknown
-  readonly fields?: Fields
+  readonly fields?: SpecFields
 }
 
-export type Fields = Readonly<Record<string, Field>>
+export type SpecFields = Readonly<Record<string, SpecField>>
 
 /** The objects that a value may be or list. Text, numbers, maps and `unknown` have no fields of their own. */
-export type Objects<Value> = Value extends readonly (infer Item)[]
-  ? Objects<Item>
+export type NestedObjects<Value> = Value extends readonly (infer Item)[]
+  ? NestedObjects<Item>
   : Value extends string | number | boolean | undefined
     ? never
     : string extends keyof Value
       ? never
       : Extract<Value, object>
 
-export type Names<Union> = Union extends unknown ? keyof Union : never
+export type FieldNames<Union> = Union extends unknown ? keyof Union : never
 export type ValueOf<Union, Name> = Union extends unknown ? (Name extends keyof Union ? Union[Name] : undefined) : never
 
-type RowFor<Value> = Field & { readonly default?: Value } & (undefined extends Value ? unknown : { readonly isRequired: true }) &
-  ([Objects<Value>] extends [never] ? { readonly schema: Schema } : { readonly fields: Table<Objects<Value>> })
+type RowFor<Value> = SpecField & { readonly default?: Value } & (undefined extends Value
+    ? unknown
+    : { readonly isRequired: true }) &
+  ([NestedObjects<Value>] extends [never]
+    ? { readonly schema: Schema }
+    : { readonly fields: SpecFieldTable<NestedObjects<Value>> })
 
 /** One row for each field of the type, at any depth. A field without a row does not compile. */
-export type Table<Union> = { readonly [Name in Names<Union>]: RowFor<ValueOf<Union, Name>> }
+export type SpecFieldTable<Union> = { readonly [Name in FieldNames<Union>]: RowFor<ValueOf<Union, Name>> }
 
-/** Like `Table`, for fields that no user writes. */
+/** Like `SpecFieldTable`, for fields that no user writes. */
 export type MetadataTable<Union> = {
-  readonly [Name in Names<Union>]: FieldMetadata &
-    ([Objects<ValueOf<Union, Name>>] extends [never]
+  readonly [Name in FieldNames<Union>]: FieldMetadata &
+    ([NestedObjects<ValueOf<Union, Name>>] extends [never]
       ? unknown
-      : { readonly fields: MetadataTable<Objects<ValueOf<Union, Name>>> })
+      : { readonly fields: MetadataTable<NestedObjects<ValueOf<Union, Name>>> })
 }
 
 /** The schema of an object with these fields. It checks them in the table's order. */
-export function schemaOf(fields: Fields): Schema {
+export function schemaOf(fields: SpecFields): Schema {
   const entries = Object.entries(fields).map(([name, { schema, isRequired, fields: inner = {} }]) => {
     const own = typeof schema === 'object' ? schema : (schema?.(schemaOf(inner)) ?? schemaOf(inner))
     return [name, isRequired ? own : optional(own)] as const
@@ -80,7 +84,7 @@ type Defaulted<Rows, Input> = Omit<Input, OfLevelOne<Rows>> & {
  * Gives every field of level 1 its default, or `undefined`. A later field stays absent where it is unused, and its reader applies
  * the default. Otherwise an upgrade would change every task, and raise the level that the task needs.
  */
-export function withDefaults<Rows extends Fields, Input extends object>(rows: Rows, input: Input): Defaulted<Rows, Input> {
+export function withDefaults<Rows extends SpecFields, Input extends object>(rows: Rows, input: Input): Defaulted<Rows, Input> {
   const filled = { ...input } as Record<string, unknown>
   for (const [name, row] of Object.entries(rows)) if (row.level === 1 && filled[name] === undefined) filled[name] = row.default
   return filled as Defaulted<Rows, Input>

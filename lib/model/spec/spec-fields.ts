@@ -37,7 +37,7 @@ import { defaultRetries, type HealthCheck, type ReadyCheck, readyDefaults } from
 import { replicasMax } from './mode.js'
 import { type Dependency, defaultDependency, dependencyConditions, type PreDeploy } from './order.js'
 import type { Placement, RestartPolicy, ServiceSpec, TaskTemplate } from './service.js'
-import type { Fields, Table } from './spec-field.js'
+import type { SpecFields, SpecFieldTable } from './spec-field.js'
 import {
   absolutePath,
   aliases,
@@ -143,7 +143,7 @@ const container = {
   networkMode: { level: 3, change: 'replace', tenant: rules.networkMode, schema: oneOf(['host', 'none']) },
   pidMode: { level: 3, change: 'replace', tenant: 'host-pid', schema: oneOf(['host']) },
   ipcMode: { level: 3, change: 'replace', tenant: 'host-ipc', schema: oneOf(['host']) },
-} as const satisfies Table<ContainerSettings>
+} as const satisfies SpecFieldTable<ContainerSettings>
 
 const anyMount = {
   type: { level: 3, change: 'replace', tenant: rules.mountType, isRequired: true, schema: anything() },
@@ -165,7 +165,7 @@ const volume = {
   driverOptions: { level: 3, change: 'replace', tenant: rules.volumeOptions, schema: pairs },
   shared: { level: 5, change: 'replace', tenant: true, schema: flag() },
   external: { level: 5, change: 'replace', tenant: 'foreign-volumes', schema: flag() },
-} as const satisfies Table<VolumeMount>
+} as const satisfies SpecFieldTable<VolumeMount>
 
 const bind = {
   ...anyMount,
@@ -178,14 +178,14 @@ const bind = {
     tenant: true,
     schema: oneOf(['private', 'rprivate', 'shared', 'rshared', 'slave', 'rslave']),
   },
-} as const satisfies Table<BindMount>
+} as const satisfies SpecFieldTable<BindMount>
 
 const tmpfs = {
   ...anyMount,
   sizeBytes: { level: 3, change: 'replace', tenant: true, schema: bytesFrom(1) },
   mode: { level: 3, change: 'replace', tenant: true, schema: integerInRange(0, 0o7777, 'permission bits, such as 0o1777') },
   options: { level: 5, change: 'replace', tenant: rules.tmpfsOptions, schema: tmpfsOptions },
-} as const satisfies Table<TmpfsMount>
+} as const satisfies SpecFieldTable<TmpfsMount>
 
 const localPath = text(/^[^\0]{1,4096}$/, 'a path on this machine')
 
@@ -197,10 +197,10 @@ const files = {
   // A task can put a link there, which the engine would follow on the host.
   subpath: { level: 5, change: 'replace', tenant: 'host-paths', schema: text(/^[^\0:]{1,4096}$/, 'a path without a colon') },
   shared: { level: 5, change: 'replace', tenant: true, schema: flag() },
-} as const satisfies Table<FilesMount>
+} as const satisfies SpecFieldTable<FilesMount>
 
 /** The rows of each type of mount. */
-export const mountFields: Readonly<Record<Mount['type'], Fields>> = { volume, bind, tmpfs, files }
+export const mountFields: Readonly<Record<Mount['type'], SpecFields>> = { volume, bind, tmpfs, files }
 
 const http = {
   path: {
@@ -230,7 +230,7 @@ const health = {
   startPeriodMs: { level: 3, change: 'replace', tenant: true, schema: milliseconds },
   startIntervalMs: { level: 3, change: 'replace', tenant: true, schema: someMilliseconds },
   reportOnly: { level: 7, change: 'replace', tenant: true, schema: flag() },
-} as const satisfies Table<HealthCheck>
+} as const satisfies SpecFieldTable<HealthCheck>
 
 const ready = {
   command: health.command,
@@ -239,13 +239,13 @@ const ready = {
   intervalMs: { ...health.intervalMs, default: readyDefaults.intervalMs },
   timeoutMs: { ...health.timeoutMs, default: readyDefaults.timeoutMs },
   retries: { ...health.retries, default: readyDefaults.retries },
-} as const satisfies Table<ReadyCheck>
+} as const satisfies SpecFieldTable<ReadyCheck>
 
 export const fileAccessFields = {
   uid: { level: 3, change: 'replace', tenant: true, schema: integerInRange(0, 2 ** 32 - 2, 'user id') },
   gid: { level: 3, change: 'replace', tenant: true, schema: integerInRange(0, 2 ** 32 - 2, 'group id') },
   mode: { level: 3, change: 'replace', tenant: true, schema: integerInRange(0, 0o777, 'permission bits such as 0o440') },
-} as const satisfies Table<FileAccess>
+} as const satisfies SpecFieldTable<FileAccess>
 
 const reserve = {
   cpus: { level: 1, change: 'replace', tenant: true, schema: cpus, default: 0 },
@@ -344,7 +344,7 @@ const task = {
     },
   },
   options: { level: 1, change: 'replace', tenant: 'drivers', schema: anything() },
-} as const satisfies Table<TaskTemplate>
+} as const satisfies SpecFieldTable<TaskTemplate>
 
 const port = {
   name: {
@@ -365,7 +365,7 @@ const port = {
   address: { level: 3, change: 'ports', tenant: true, schema: text(/^[0-9A-Fa-f.:]{2,45}$/, 'an IP address') },
   balance: { level: 3, change: 'keep', tenant: true, schema: oneOf(['least-busy', 'round-robin', 'source']) },
   proxyProtocol: { level: 5, change: 'keep', tenant: true, schema: oneOf(['v1', 'v2']) },
-} as const satisfies Table<Port>
+} as const satisfies SpecFieldTable<Port>
 
 const route = {
   host: {
@@ -398,7 +398,7 @@ const route = {
   bodyBytesMax: { level: 3, change: 'keep', tenant: true, schema: bytesFrom(0) },
   h2c: { level: 5, change: 'keep', tenant: true, schema: flag() },
   ...routeOptionFields,
-} as const satisfies Table<Route>
+} as const satisfies SpecFieldTable<Route>
 
 const mode = {
   replicas: {
@@ -467,7 +467,7 @@ const metric = {
   target: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: number(0.001, 1e15, 'for each replica') },
   path: { level: 5, change: 'keep', tenant: true, schema: http.path.schema, default: autoscaleDefaults.metricPath },
   port: { level: 5, change: 'keep', tenant: true, schema: probedPort },
-} as const satisfies Table<AutoscaleMetric>
+} as const satisfies SpecFieldTable<AutoscaleMetric>
 
 const queue = {
   name: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: text(/^\P{Cc}{1,256}$/u, 'the name of a queue') },
@@ -478,7 +478,7 @@ const queue = {
     schema: number(0.001, 1_000_000, 'jobs for each replica'),
     default: autoscaleDefaults.queueTarget,
   },
-} as const satisfies Table<AutoscaleQueue>
+} as const satisfies SpecFieldTable<AutoscaleQueue>
 
 const autoscale = {
   min: {
@@ -508,7 +508,7 @@ const autoscale = {
     schema: integerInRange(1, wakeTimeoutMsMax, 'milliseconds'),
     default: autoscaleDefaults.wakeTimeoutMs,
   },
-} as const satisfies Table<Autoscale>
+} as const satisfies SpecFieldTable<Autoscale>
 
 const dependency = {
   service: { level: 3, change: 'keep', tenant: true, isRequired: true, schema: serviceName },
@@ -520,13 +520,13 @@ const dependency = {
     default: defaultDependency.condition,
   },
   required: { level: 3, change: 'keep', tenant: true, schema: flag(), default: defaultDependency.required },
-} as const satisfies Table<Dependency>
+} as const satisfies SpecFieldTable<Dependency>
 
 const preDeploy = {
   command: { level: 3, change: 'keep', tenant: true, isRequired: true, schema: commandArgs },
   env: { level: 3, change: 'keep', tenant: true, schema: variables },
   timeoutMs: { level: 3, change: 'keep', tenant: true, schema: someMilliseconds, default: 300_000 },
-} as const satisfies Table<PreDeploy>
+} as const satisfies SpecFieldTable<PreDeploy>
 
 const backup = {
   cron: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: text(/\S/, 'a cron expression like "30 3 * * *"') },
@@ -546,7 +546,7 @@ const backup = {
   },
   before: { level: 5, change: 'keep', tenant: true, schema: commandArgs },
   timeoutMs: { level: 5, change: 'keep', tenant: true, schema: someMilliseconds, default: backupDefaults.timeoutMs },
-} as const satisfies Table<VolumeBackup>
+} as const satisfies SpecFieldTable<VolumeBackup>
 
 const mountBackup = {
   target: { level: 7, change: 'keep', tenant: true, isRequired: true, schema: absolutePath },
@@ -555,7 +555,7 @@ const mountBackup = {
   path: { level: 7, change: 'keep', tenant: true, schema: filePath },
   file: { level: 7, change: 'keep', tenant: true, schema: filePath },
   timeoutMs: { level: 7, change: 'keep', tenant: true, schema: someMilliseconds, default: defaultCommandTimeoutMs },
-} as const satisfies Table<MountBackup>
+} as const satisfies SpecFieldTable<MountBackup>
 
 const canary = {
   replicas: {
@@ -580,7 +580,7 @@ const canary = {
     schema: number(0, 1, 'the part of the requests that may fail'),
     default: canaryDefaults.maxErrorRate,
   },
-} as const satisfies Table<CanaryPolicy>
+} as const satisfies SpecFieldTable<CanaryPolicy>
 
 const pace = {
   parallelism: { level: 3, change: 'keep', tenant: true, schema: integerInRange(0, replicasMax, 'slots at a time, 0 for all') },
@@ -602,13 +602,13 @@ const update = {
   ...pace,
   skipPortCheck: { level: 6, change: 'keep', tenant: true, schema: flag() },
   canary: { level: 5, change: 'keep', tenant: true, fields: canary },
-} as const satisfies Table<UpdatePolicy>
+} as const satisfies SpecFieldTable<UpdatePolicy>
 
 const rollback = {
   ...pace,
   onFailure: { level: 3, change: 'keep', tenant: true, schema: oneOf(['pause', 'continue']), default: 'pause' },
   monitorMs: { level: 3, change: 'keep', tenant: true, schema: milliseconds },
-} as const satisfies Table<RollbackPolicy>
+} as const satisfies SpecFieldTable<RollbackPolicy>
 
 const availability = {
   minRunning: {
@@ -618,7 +618,7 @@ const availability = {
     isRequired: true,
     schema: integerInRange(0, replicasMax, 'tasks that keep running'),
   },
-} as const satisfies Table<AvailabilityBudget>
+} as const satisfies SpecFieldTable<AvailabilityBudget>
 
 const placement = {
   constraints: { level: 1, change: 'version', tenant: true, schema: constraints, default: [] },
@@ -634,7 +634,7 @@ const placement = {
   with: { level: 5, change: 'version', tenant: true, schema: listOf(serviceName, 16, 'services') },
   apartFrom: { level: 5, change: 'version', tenant: true, schema: listOf(serviceName, 16, 'services') },
   rebalance: { level: 5, change: 'keep', tenant: true, schema: flag() },
-} as const satisfies Table<Placement>
+} as const satisfies SpecFieldTable<Placement>
 
 const restart = {
   when: { level: 1, change: 'version', tenant: true, schema: oneOf(['any', 'on-failure', 'none']), default: 'any' },
@@ -654,7 +654,7 @@ const restart = {
     schema: integerInRange(0, 365 * dayMs, 'milliseconds, 0 for all time'),
     default: 0,
   },
-} as const satisfies Table<RestartPolicy>
+} as const satisfies SpecFieldTable<RestartPolicy>
 
 export const specFields = {
   name: { level: 1, change: 'keep', tenant: true, isRequired: true, schema: nameSchema },
@@ -696,4 +696,4 @@ export const specFields = {
   rollback: { level: 3, change: 'keep', tenant: true, fields: rollback },
   availability: { level: 3, change: 'keep', tenant: true, fields: availability },
   restart: { level: 1, change: 'version', tenant: true, fields: restart },
-} as const satisfies Table<ServiceSpec>
+} as const satisfies SpecFieldTable<ServiceSpec>

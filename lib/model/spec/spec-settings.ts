@@ -10,7 +10,7 @@ import type { ServiceSpec } from './service.js'
 
 /** A field, then the key of an item, then an option of a route or port: `['routes', 'example.com/', 'allow']`. */
 export type SettingPath = readonly string[]
-export type Item = Readonly<Record<string, unknown>>
+export type SettingItem = Readonly<Record<string, unknown>>
 
 /** These fields belong to a version. So do `update.canary`, and `placement` except `rebalance`. */
 const versionFields = ['name', 'note', 'task', 'restart']
@@ -51,7 +51,7 @@ export function haveSameTemplate(one: ServiceSpec, other: ServiceSpec): boolean 
 
 /** In the order of the objects' own keys. */
 export function differingKeys(was: object, now: object): readonly string[] {
-  return Object.keys({ ...was, ...now }).filter((key) => !isDeepStrictEqual((was as Item)[key], (now as Item)[key]))
+  return Object.keys({ ...was, ...now }).filter((key) => !isDeepStrictEqual((was as SettingItem)[key], (now as SettingItem)[key]))
 }
 
 /** Short forms are expanded and defaults omitted, so that another spelling is no change. */

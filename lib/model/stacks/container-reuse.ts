@@ -13,7 +13,7 @@ export const containerReuseLevel = 9
 export const reuseLabel = 'skein.stack.reuse-container'
 
 /** Which containers of one service the nodes keep. @internal */
-export interface Retention {
+export interface ContainerRetention {
   readonly service: string
   readonly keys: readonly string[]
   /** A global service has only slot 0, because its slots are numbered anew when a node returns. */
@@ -42,7 +42,7 @@ export interface KeyedTask {
 
 /** @internal */
 export interface RetentionUpdate {
-  readonly set: readonly Retention[]
+  readonly set: readonly ContainerRetention[]
   /** The ids of services that were removed, or no longer reuse containers. */
   readonly drop: readonly string[]
 }

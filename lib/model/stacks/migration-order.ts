@@ -3,7 +3,7 @@
 import { isScheduled } from '../spec/migration.js'
 import { resolveDependency } from '../spec/order.js'
 import type { ServiceSpec } from '../spec/service.js'
-import type { Action, IntendedService, MigrationStep } from './release-run.js'
+import type { IntendedService, MigrationStep, ReleaseAction } from './release-run.js'
 
 export class MigrationOrder {
   /** The services that the stack has after the release, each with its final spec. */
@@ -26,8 +26,8 @@ export class MigrationOrder {
    * @param writes The steps that write each service.
    * @param later The services that a later phase writes.
    */
-  ordered(writes: ReadonlyMap<string, readonly Action[]>, later: readonly string[]): readonly Action[] {
-    const [actions, awaited] = [[] as Action[], new Set<string>()]
+  ordered(writes: ReadonlyMap<string, readonly ReleaseAction[]>, later: readonly string[]): readonly ReleaseAction[] {
+    const [actions, awaited] = [[] as ReleaseAction[], new Set<string>()]
     const pending = (name: string) => [...this.#blockersOf(name)].filter((each) => !awaited.has(each))
     for (let left = [...writes.keys(), ...later]; ; ) {
       const due = left.filter((name) => pending(name).length === 0)
@@ -42,7 +42,7 @@ export class MigrationOrder {
     }
   }
 
-  #wait(names: readonly string[], held: readonly string[]): readonly Action[] {
+  #wait(names: readonly string[], held: readonly string[]): readonly ReleaseAction[] {
     const required = [...this.#services.values()].flatMap(({ spec }) => this.#awaitedBy(spec).filter((each) => each.required))
     const optional = names.filter((name) => !required.some(({ service }) => service === name))
     const wait: MigrationStep = { type: 'wait', until: 'converged', names, migration: { held, optional } }

@@ -4,9 +4,9 @@ import { SkeinError } from '../../base/errors.js'
 import { isOneOff } from '../spec/one-off.js'
 import type { ServiceSpec } from '../spec/service.js'
 import { dependsOnService } from '../tasks/task-templates.js'
-import { type Claims, claimsOf, contest } from '../traffic/handover.js'
+import { claimsConflict, claimsOf, type ServiceClaims } from '../traffic/handover.js'
 import { routeKey } from '../traffic/http-route.js'
-import { collide, formatClaim, type ResolvedPort } from '../traffic/port.js'
+import { formatClaim, portsCollide, type ResolvedPort } from '../traffic/port.js'
 import type { ReleasePlanner } from './release-planner.js'
 import { stackLabel } from './stack-label.js'
 
@@ -27,10 +27,10 @@ export function rejectTakenAddresses(planner: ReleasePlanner, stack: string, exi
     for (const other of [...staying.filter((each) => mayContest(wanted, each)), ...earlier]) {
       const holder = other.spec.name
       const claimed = planner.specs.has(holder) ? planner.wanted(holder) : claimsOf(other.spec, other.ports)
-      if (!contest(wanted, claimed)) continue
+      if (!claimsConflict(wanted, claimed)) continue
       const route = wanted.routes.find((each) => claimed.routes.includes(each))
       const ports = [...wanted.published, ...wanted.bound].filter((a) =>
-        [...claimed.published, ...claimed.bound].some((b) => collide(a, b)),
+        [...claimed.published, ...claimed.bound].some((b) => portsCollide(a, b)),
       )
       const address = route ?? ports.slice(0, 1).map(formatClaim).join()
       const isOrphan = other.spec.labels?.[stackLabel] === stack && !planner.intent.services.some((each) => each.name === holder)
@@ -45,7 +45,7 @@ export function rejectTakenAddresses(planner: ReleasePlanner, stack: string, exi
 }
 
 /** Saves resolving the spec of every service in the namespace. */
-function mayContest({ routes, published, bound }: Claims, { spec, ports = [] }: Existing): boolean {
+function mayContest({ routes, published, bound }: ServiceClaims, { spec, ports = [] }: Existing): boolean {
   if (spec.routes?.some((route) => routes.includes(routeKey(route)))) return true
   return [...published, ...bound].some(({ port }) => ports.some((each) => each.published === port || each.target === port))
 }

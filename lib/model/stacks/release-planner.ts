@@ -5,25 +5,33 @@
 
 import { awaitsCompletion } from '../spec/migration.js'
 import type { ServiceSpec } from '../spec/service.js'
-import { type Claims, claimsOf, contest, excludes, givesGuard, isSetAside, routesWanted } from '../traffic/handover.js'
+import {
+  cannotRunTogether,
+  claimsConflict,
+  claimsOf,
+  givesGuard,
+  isSetAside,
+  routesWanted,
+  type ServiceClaims,
+} from '../traffic/handover.js'
 import { formatClaim } from '../traffic/port.js'
 import { finderOf } from '../traffic/route-guards.js'
 import { dependenciesOf, MigrationOrder } from './migration-order.js'
 import {
-  type Action,
   type FoundService,
   type IntendedService,
   isMigrationStep,
+  type ReleaseAction,
   type ReleaseIntent,
   type ReleasePhase,
+  type ReleaseStep,
   type RunFailure,
   type RunProgress,
-  type Step,
-  type Takeover,
+  type ServiceTakeover,
   writtenBy,
 } from './release-run.js'
 
-const noClaims: Claims = { routes: [], published: [], bound: [], volumes: [] }
+const noClaims: ServiceClaims = { routes: [], published: [], bound: [], volumes: [] }
 
 /** The services that hold an address which another service wants. */
 interface Roles {
@@ -44,15 +52,15 @@ interface Roles {
 
 /** The steps before and after the services have proven themselves. */
 interface Handover {
-  readonly applying: readonly Action[]
-  readonly switching: readonly Action[]
+  readonly applying: readonly ReleaseAction[]
+  readonly switching: readonly ReleaseAction[]
   /** The pruned services that `switching` removes. */
   readonly removed: readonly string[]
 }
 
 export class ReleasePlanner {
   readonly intent: ReleaseIntent
-  readonly takeovers: readonly Takeover[]
+  readonly takeovers: readonly ServiceTakeover[]
   /** The final specs, by name. */
   readonly specs = new Map<string, ServiceSpec>()
   readonly found = new Map<string, FoundService>()
@@ -63,7 +71,7 @@ export class ReleasePlanner {
   readonly #givers: readonly string[]
   /** The pruned services that do. */
   readonly #blockers: readonly string[]
-  readonly #claims = new Map<object, Claims>()
+  readonly #claims = new Map<object, ServiceClaims>()
 
   constructor(intent: ReleaseIntent) {
     this.intent = intent
@@ -84,22 +92,22 @@ export class ReleasePlanner {
   }
 
   /** What the service held when the release began. */
-  initialClaims(name: string): Claims {
+  initialClaims(name: string): ServiceClaims {
     const found = this.found.get(name)
     return found ? this.#claimsOf(found, found) : noClaims
   }
 
-  wanted(name: string): Claims {
+  wanted(name: string): ServiceClaims {
     const spec = this.specs.get(name)
     return spec ? this.#claimsOf(spec, { spec }) : this.initialClaims(name)
   }
 
-  wantedBesides(name: string): readonly Claims[] {
+  wantedBesides(name: string): readonly ServiceClaims[] {
     return this.#takers.flatMap((other) => (other === name ? [] : this.wanted(other)))
   }
 
   /** The steps of a release in which nothing fails. */
-  steps(): readonly Step[] {
+  steps(): readonly ReleaseStep[] {
     const { isDetached, sharesAddresses } = this.intent
     const roles = this.#roles()
     const { late, lenders, blockers, split, movesGuard } = roles
@@ -129,9 +137,9 @@ export class ReleasePlanner {
   }
 
   /** The writes that come before the services prove themselves. A rollback never waits for a migration before it writes. */
-  #writes({ late, waits }: Roles, vacating: readonly Action[]): readonly Action[] {
+  #writes({ late, waits }: Roles, vacating: readonly ReleaseAction[]): readonly ReleaseAction[] {
     const { services, awaitsMigrations, isRollback } = this.intent
-    const writes = new Map<string, readonly Action[]>()
+    const writes = new Map<string, readonly ReleaseAction[]>()
     for (const { name, action } of services) {
       if (action === 'retry') writes.set(name, [{ type: 'retry', name }])
       const isDue = action === 'write' && !late.includes(name) && !vacating.some((each) => 'name' in each && each.name === name)
@@ -152,7 +160,7 @@ export class ReleasePlanner {
   }
 
   /** The steps after a failure. They undo only unfinished takeovers: other updates continue, and nothing is pruned. */
-  restoringSteps(run: RunProgress, failure: RunFailure): readonly Step[] {
+  restoringSteps(run: RunProgress, failure: RunFailure): readonly ReleaseStep[] {
     const end = { type: 'end', phase: 'done' } as const
     if (run.steps.slice(0, failure.at).some(({ type }) => type === 'prove')) return [end]
     const { early, late } = this.#roles()
@@ -187,7 +195,7 @@ export class ReleasePlanner {
   }
 
   /** Resolving a spec validates it, which is slow. Most specs claim nothing. */
-  #claimsOf(key: object, { spec, ports }: Pick<FoundService, 'spec'> & Partial<FoundService>): Claims {
+  #claimsOf(key: object, { spec, ports }: Pick<FoundService, 'spec'> & Partial<FoundService>): ServiceClaims {
     const claims = this.#claims.get(key) ?? ((spec.ports ?? spec.routes ?? spec.task.mounts) ? claimsOf(spec, ports) : noClaims)
     this.#claims.set(key, claims)
     return claims
@@ -197,10 +205,10 @@ export class ReleasePlanner {
    * The store keeps each address with its owner until a `serve` step. A lender goes on declaring its protected route, because the
    * route would otherwise move as soon as its successor works, even if the release then fails.
    */
-  #withServedAddresses({ early, late, lenders, blockers, split }: Roles, writes: readonly Action[]): Handover {
-    const serve = (name: string, owners: readonly string[]): readonly Action[] =>
+  #withServedAddresses({ early, late, lenders, blockers, split }: Roles, writes: readonly ReleaseAction[]): Handover {
+    const serve = (name: string, owners: readonly string[]): readonly ReleaseAction[] =>
       owners.some(
-        (owner) => owner !== name && (contest(this.initialClaims(owner), this.wanted(name)) || this.#splits(owner, name)),
+        (owner) => owner !== name && (claimsConflict(this.initialClaims(owner), this.wanted(name)) || this.#splits(owner, name)),
       )
         ? [{ type: 'serve', name }]
         : []
@@ -225,7 +233,7 @@ export class ReleasePlanner {
     }
   }
 
-  #withdrawals(): readonly Action[] {
+  #withdrawals(): readonly ReleaseAction[] {
     const declares = (name: string, address: string): boolean => addressesIn(this.initialClaims(name)).includes(address)
     const hasNewTaker = (address: string): boolean =>
       this.#takers.some((name) => addressesIn(this.wanted(name)).includes(address) && !declares(name, address))
@@ -236,13 +244,15 @@ export class ReleasePlanner {
   }
 
   /** The adapter for managers below level 7, which let only one service declare an address. */
-  #withInterimSpecs({ early, late, lenders, blockers }: Roles, writes: readonly Action[]): Handover {
+  #withInterimSpecs({ early, late, lenders, blockers }: Roles, writes: readonly ReleaseAction[]): Handover {
     const running = blockers.filter((name) => !this.#isStopped(name))
     const from = [...running, ...late, ...lenders]
-    const first = writes.map((step): Action => {
+    const first = writes.map((step): ReleaseAction => {
       if (step.type !== 'write') return step
-      const inTheWay = (names: readonly string[], part: Partial<Claims>) =>
-        names.filter((other) => other !== step.name && contest({ ...this.initialClaims(other), ...part }, this.wanted(step.name)))
+      const inTheWay = (names: readonly string[], part: Partial<ServiceClaims>) =>
+        names.filter(
+          (other) => other !== step.name && claimsConflict({ ...this.initialClaims(other), ...part }, this.wanted(step.name)),
+        )
       const [routes, ports] = [inTheWay(from, { published: [], bound: [] }), inTheWay([...late, ...running], { routes: [] })]
       return {
         ...step,
@@ -254,11 +264,11 @@ export class ReleasePlanner {
     const unfinished = [...this.specs.keys()].filter((name) => interim.includes(name) || late.includes(name))
     // Addresses are given up in a write of their own, so that a rollback of the service does not ask for them back.
     const yielding = (names: readonly string[], keepsRoutes: boolean) =>
-      names.map((name): Action => ({ type: 'yield', name, keepsRoutes }))
+      names.map((name): ReleaseAction => ({ type: 'yield', name, keepsRoutes }))
     return {
       applying: [...yielding(early, false), ...yielding(lenders, true), ...first],
       switching: [
-        ...interim.flatMap((name): Action[] => (from.includes(name) ? [] : [{ type: 'switch', name, from }])),
+        ...interim.flatMap((name): ReleaseAction[] => (from.includes(name) ? [] : [{ type: 'switch', name, from }])),
         ...this.#remove(blockers),
         ...yielding([...late, ...lenders], false),
         ...unfinished.flatMap((name) => this.#write(name)),
@@ -268,7 +278,7 @@ export class ReleasePlanner {
   }
 
   /** A job that fails in a rollback must not keep the bad version. The client's last wait reports it. */
-  #prove(old: readonly string[]): Action {
+  #prove(old: readonly string[]): ReleaseAction {
     const { isRollback, sharesAddresses } = this.intent
     const specOf = (name: string) => this.specs.get(name) ?? this.found.get(name)?.spec
     const isJob = (name: string): boolean =>
@@ -317,7 +327,7 @@ export class ReleasePlanner {
 
   #isInTheWay(name: string): boolean {
     if (!this.found.get(name)?.ports.length) return false
-    return this.wantedBesides(name).some((wanted) => contest(this.initialClaims(name), wanted))
+    return this.wantedBesides(name).some((wanted) => claimsConflict(this.initialClaims(name), wanted))
   }
 
   #isStopped(name: string): boolean {
@@ -329,7 +339,7 @@ export class ReleasePlanner {
     return this.#isStopped(name) && this.found.get(name)?.spec.mode === 'global'
   }
 
-  #takeoverOf({ name, action, spec, found }: IntendedService): Takeover | undefined {
+  #takeoverOf({ name, action, spec, found }: IntendedService): ServiceTakeover | undefined {
     if (spec && found) {
       const { successors, isEntangled } = this.#volumeMoveOf(spec)
       const mustStop = isEntangled && this.intent.sharesAddresses && stopsForUpdates(found) && !spec.preDeploy
@@ -342,23 +352,26 @@ export class ReleasePlanner {
   }
 
   /** The changed services that cannot run beside these claims. A service that already shares the volume is not a successor. */
-  #successorsOf(owner: string, claimed: Claims): readonly string[] {
+  #successorsOf(owner: string, claimed: ServiceClaims): readonly string[] {
     if (this.found.get(owner)?.spec.mode?.job !== undefined) return []
     return [...this.specs].flatMap(([name, { mode }]) =>
-      name !== owner && mode?.job === undefined && excludes(claimed, this.wanted(name)) && !this.#ranBeside(claimed, name)
+      name !== owner &&
+      mode?.job === undefined &&
+      cannotRunTogether(claimed, this.wanted(name)) &&
+      !this.#ranBeside(claimed, name)
         ? name
         : [],
     )
   }
 
-  #ranBeside(claimed: Claims, name: string): boolean {
+  #ranBeside(claimed: ServiceClaims, name: string): boolean {
     const found = this.found.get(name)
-    return found !== undefined && !isSetAside(found.spec) && excludes(claimed, this.initialClaims(name))
+    return found !== undefined && !isSetAside(found.spec) && cannotRunTogether(claimed, this.initialClaims(name))
   }
 
-  #stop({ name, successors }: Takeover): readonly Step[] {
+  #stop({ name, successors }: ServiceTakeover): readonly ReleaseStep[] {
     const isRemoved = this.#isRemovedFirst(name)
-    const actions: readonly Action[] = [
+    const actions: readonly ReleaseAction[] = [
       note(`${name} is stopped first, because ${successors.join(', ')} needs its port or its volume`),
       { type: isRemoved ? 'remove' : 'stop', name },
       { type: 'wait', until: isRemoved ? 'removed' : 'converged', names: [name] },
@@ -374,13 +387,13 @@ export class ReleasePlanner {
     const needsOthers = (): boolean =>
       dependenciesOf(spec).some((each) => this.specs.has(each)) ||
       wanted.volumes.some((volume) => !claimed.volumes.includes(volume)) ||
-      [...this.#givers, ...this.#blockers].some((giver) => giver === name || contest(this.initialClaims(giver), wanted))
+      [...this.#givers, ...this.#blockers].some((giver) => giver === name || claimsConflict(this.initialClaims(giver), wanted))
     return { volumes, successors, isEntangled: successors.length > 0 && needsOthers() }
   }
 
   /** A service that stays, and passes a volume to another service, is updated first. */
-  #vacateVolumes(): readonly Action[] {
-    return [...this.specs].flatMap(([name, spec]): readonly Action[] => {
+  #vacateVolumes(): readonly ReleaseAction[] {
+    return [...this.specs].flatMap(([name, spec]): readonly ReleaseAction[] => {
       const { volumes, successors, isEntangled } = this.#volumeMoveOf(spec)
       if (successors.length === 0 || this.#isStopped(name)) return []
       if (!isEntangled) return [...this.#write(name), { type: 'wait', until: 'converged', names: [name] }]
@@ -390,12 +403,12 @@ export class ReleasePlanner {
   }
 
   /** While an update waits for dependencies, empty slots get the old version. That would mount the volume again. */
-  #awaitDependencies(name: string): readonly Action[] {
+  #awaitDependencies(name: string): readonly ReleaseAction[] {
     const names = this.#isStopped(name) ? dependenciesOf(this.specs.get(name)).filter((each) => this.specs.has(each)) : []
     return names.length === 0 ? [] : [{ type: 'wait', until: 'converged', names }]
   }
 
-  #write(name: string): readonly Action[] {
+  #write(name: string): readonly ReleaseAction[] {
     const write = { type: 'write', name } as const
     const spec = this.specs.get(name)
     // A rollback restores what has run before, and must not wait for a promotion.
@@ -408,22 +421,28 @@ export class ReleasePlanner {
   #predecessorOf(name: string): string | undefined {
     const old = this.pruned.filter((each) => this.found.get(each)?.spec.autoscale !== undefined)
     const added = [...this.specs.values()].filter((spec) => spec.autoscale !== undefined && !this.found.has(spec.name))
-    const rival = old.find((each) => [contest, excludes].some((test) => test(this.initialClaims(each), this.wanted(name))))
+    const rival = old.find((each) =>
+      [claimsConflict, cannotRunTogether].some((test) => test(this.initialClaims(each), this.wanted(name))),
+    )
     return rival ?? (old.length === 1 && added.length === 1 ? old[0] : undefined)
   }
 
   /** The last wave is not waited for, because no step needs it. */
-  #remove(names: readonly string[]): readonly Action[] {
+  #remove(names: readonly string[]): readonly ReleaseAction[] {
     const waves = removalWaves(
       names.filter((name) => !this.#isRemovedFirst(name)).flatMap((name) => this.found.get(name) ?? []),
     ).map((wave) => wave.map(({ spec }) => spec.name))
-    return waves.flatMap((wave): readonly Action[] => [
+    return waves.flatMap((wave): readonly ReleaseAction[] => [
       ...wave.map((name) => ({ type: 'remove', name }) as const),
       ...(wave === waves.at(-1) ? [] : [{ type: 'wait', until: 'removed', names: wave } as const]),
     ])
   }
 
-  #restore({ name, successors, untried, undo }: Takeover, run: RunProgress, { at, verdicts }: RunFailure): readonly Action[] {
+  #restore(
+    { name, successors, untried, undo }: ServiceTakeover,
+    run: RunProgress,
+    { at, verdicts }: RunFailure,
+  ): readonly ReleaseAction[] {
     const written = writtenBy(run, 'write')
     const writeOf = (each: string) =>
       run.steps
@@ -478,18 +497,18 @@ function stopsForUpdates({ spec: { mode, update }, replicas }: FoundService): bo
   return mode !== 'global' && replicas <= 1 && update?.order !== 'start-first' && update?.canary === undefined
 }
 
-function addressesIn({ routes, published }: Claims): readonly string[] {
+function addressesIn({ routes, published }: ServiceClaims): readonly string[] {
   return [...routes, ...published.map(formatClaim)]
 }
 
-function inPhase(phase: ReleasePhase, actions: readonly Action[], takeover?: string): readonly Step[] {
+function inPhase(phase: ReleasePhase, actions: readonly ReleaseAction[], takeover?: string): readonly ReleaseStep[] {
   return actions.map((action) => ({ ...action, phase, ...(takeover !== undefined && { takeover }) }))
 }
 
-function note(text: string, about: 'prune' | 'handover' | 'rollout' = 'handover'): Action {
+function note(text: string, about: 'prune' | 'handover' | 'rollout' = 'handover'): ReleaseAction {
   return { type: 'note', about, text }
 }
 
-function noteIf(applies: boolean, ...args: Parameters<typeof note>): readonly Action[] {
+function noteIf(applies: boolean, ...args: Parameters<typeof note>): readonly ReleaseAction[] {
   return applies ? [note(...args)] : []
 }

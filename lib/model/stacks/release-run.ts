@@ -37,7 +37,7 @@ export interface IntendedService<Spec = ServiceSpec> {
 }
 
 /** A service that stops before its successors start, because they need its volume or its node's port. */
-export interface Takeover<Spec = ServiceSpec> {
+export interface ServiceTakeover<Spec = ServiceSpec> {
   readonly name: string
   readonly successors: readonly string[]
   /** The successors that earlier releases have created, and that have never worked. */
@@ -51,7 +51,7 @@ export interface ReleaseIntent<Spec = ServiceSpec> {
   /** In the order in which they are written. */
   readonly services: readonly IntendedService<Spec>[]
   /** The unfinished takeovers of a superseded release. */
-  readonly inherited: readonly Takeover<Spec>[]
+  readonly inherited: readonly ServiceTakeover<Spec>[]
   readonly isDetached: boolean
   readonly isRollback: boolean
   /** The managers let an owner and its successor declare the same route or port. Otherwise the steps need interim specs. */
@@ -84,7 +84,7 @@ export type ServiceAction = { readonly name: string } & (
   | { readonly type: 'stop' | 'remove' | 'retry' | 'promote' | 'restart' | 'return-routes' }
 )
 
-export type Action =
+export type ReleaseAction =
   | ServiceAction
   /** Waits until all services that are written or unchanged work. `old` are those that give way afterwards. */
   | { readonly type: 'prove'; readonly old: readonly string[]; readonly except: readonly string[] }
@@ -105,13 +105,13 @@ interface Hold {
   readonly optional: readonly string[]
 }
 
-export type MigrationStep = Extract<Action, { type: 'wait' }> & { readonly migration: Hold }
+export type MigrationStep = Extract<ReleaseAction, { type: 'wait' }> & { readonly migration: Hold }
 
-export function isMigrationStep(step: Action | undefined): step is MigrationStep {
+export function isMigrationStep(step: ReleaseAction | undefined): step is MigrationStep {
   return step?.type === 'wait' && step.migration !== undefined
 }
 
-export type Step = Action & {
+export type ReleaseStep = ReleaseAction & {
   readonly phase: ReleasePhase
   /** The name of the stopped service whose takeover this step begins or undoes. */
   readonly takeover?: string
@@ -123,7 +123,7 @@ export interface StoredError {
   readonly detail: unknown
 }
 
-export interface StepResult {
+export interface ReleaseStepResult {
   /** The service that the step has written or removed. Absent if there was nothing to do. */
   readonly service?: { readonly id: string; readonly specVersion: number }
   /** Only a restoring step fails without ending the release. */
@@ -142,15 +142,15 @@ export interface RunFailure {
 
 /** The steps are stored, so that a leader of another version continues the same plan. */
 export interface RunProgress {
-  readonly steps: readonly Step[]
+  readonly steps: readonly ReleaseStep[]
   /** One for each finished step. These are the numbered events that clients follow. */
-  readonly results: readonly StepResult[]
+  readonly results: readonly ReleaseStepResult[]
   readonly failure?: RunFailure
 }
 
 export interface ReleaseRun extends RunProgress {
   readonly intent: ReleaseIntent<string>
-  readonly takeovers: readonly Takeover<string>[]
+  readonly takeovers: readonly ServiceTakeover<string>[]
   readonly place: number
   readonly submitter: { readonly name?: string; readonly node?: string; readonly from?: string; readonly key?: KeyHolder }
   /** By the store's clock. */
@@ -174,12 +174,12 @@ export interface RejectedImage {
   readonly release: number
 }
 
-export function nextStep(run: RunProgress | undefined): Step | undefined {
+export function nextStep(run: RunProgress | undefined): ReleaseStep | undefined {
   return run?.steps[run.results.length]
 }
 
 /** Replaces the steps after the failed one. */
-export function withFailure<Run extends RunProgress>(run: Run, failure: RunFailure, restoring: readonly Step[]): Run {
+export function withFailure<Run extends RunProgress>(run: Run, failure: RunFailure, restoring: readonly ReleaseStep[]): Run {
   return { ...run, failure, steps: [...run.steps.slice(0, failure.at + 1), ...restoring], results: [...run.results, {}] }
 }
 

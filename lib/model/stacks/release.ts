@@ -85,7 +85,7 @@ export interface Release extends InNamespace {
   /** The release that this one restores. */
   readonly rollbackTo?: number
   /** Only in the newest release of a namespace's stack, if its deploy prunes or shrinks a service. */
-  readonly overlap?: Overlap
+  readonly overlap?: QuotaCredit
   /** From level 7, the specs that the leader will write or may have to restore. */
   readonly staged?: readonly StoredSpecRef[]
   /** From level 7, the work that the client has submitted to the leader. */
@@ -104,7 +104,7 @@ export function specsStoredBy({ services, staged }: Release): readonly StoredSpe
 }
 
 /** What a deploy will give back, by quota. Its own writes may use that capacity in advance. */
-export interface Overlap {
+export interface QuotaCredit {
   /** The namespace's use when the deploy began. */
   readonly before: Readonly<Record<string, number>>
   /** Each service that is pruned or shrinks, with its use at the end. */
@@ -173,13 +173,13 @@ export interface StackFence extends InNamespace {
 }
 
 /** What the tasks on one node reserve: `cpuNanos`, `memoryBytes`, and `generic KIND`. */
-export type Amounts = Readonly<Record<string, number>>
+export type ReservedAmounts = Readonly<Record<string, number>>
 
 /** The capacity of services that a deploy has stopped for their successors. No other service gets it until a deploy succeeds. */
 export interface HandoverCapacity {
   /** The names of the stopped services and of their successors. */
   readonly services: readonly string[]
   /** By the id of the node. */
-  readonly nodes: Readonly<Record<string, Amounts>>
+  readonly nodes: Readonly<Record<string, ReservedAmounts>>
   readonly untilMs: number
 }

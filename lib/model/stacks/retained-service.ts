@@ -39,10 +39,10 @@ export function pinOf({ task: { image, localImage }, placement }: ServiceSpec): 
 
 export function withPin(spec: ServiceSpec, { builder, ...pin }: ImagePin): ServiceSpec {
   const pinned = { ...spec, task: { ...spec.task, ...pin } }
-  return builder === undefined ? pinned : constrained(pinned, builder)
+  return builder === undefined ? pinned : withConstraint(pinned, builder)
 }
 
-export function constrained(spec: ServiceSpec, constraint: string): ServiceSpec {
+export function withConstraint(spec: ServiceSpec, constraint: string): ServiceSpec {
   const constraints = [...new Set([...(spec.placement?.constraints ?? []), constraint])]
   return { ...spec, placement: { ...spec.placement, constraints } }
 }

@@ -55,13 +55,13 @@ export interface ComposeDifference {
 }
 
 /** What the services of a stack say about how to read its files. */
-export interface StackReading {
+export interface StackModeInfo {
   readonly mode: StackMode
   /** Compose's name for the project. Absent unless the files were read by Compose's rules. */
   readonly project?: string
 }
 
-export function memoryOf(specs: readonly { readonly labels?: Readonly<Record<string, string>> }[]): StackReading {
+export function memoryOf(specs: readonly { readonly labels?: Readonly<Record<string, string>> }[]): StackModeInfo {
   const project = specs.map(({ labels }) => labels?.[modeLabels.project]).find(Boolean)
   return { mode: specs.some((spec) => modeOfService(spec) === 'compose') ? 'compose' : 'swarm', ...(project && { project }) }
 }

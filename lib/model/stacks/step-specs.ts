@@ -3,7 +3,15 @@
 import type { HealthCheck } from '../spec/health.js'
 import { resolveServiceSpec } from '../spec/resolve-service.js'
 import type { ServiceSpec } from '../spec/service.js'
-import { awaiting, claimsOf, contest, lending, setAside, withOnlyRoutes, yielding } from '../traffic/handover.js'
+import {
+  claimsConflict,
+  claimsOf,
+  setAside,
+  specBeforeHandover,
+  withOnlyRoutes,
+  withOutgoingRoutes,
+  withoutClaimed,
+} from '../traffic/handover.js'
 import { routeKey } from '../traffic/http-route.js'
 import { formatClaim } from '../traffic/port.js'
 import { resolvePorts } from '../traffic/resolve-ports.js'
@@ -23,14 +31,14 @@ export function specOfStep(
   const yielded = (keepsRoutes: boolean): ServiceSpec | undefined => {
     const wanted = planner.wantedBesides(name).map((claims) => (keepsRoutes ? { ...claims, routes: [] } : claims))
     const claimed = current && claimsOf(current.spec, current.ports)
-    return claimed && wanted.some((claims) => contest(claimed, claims)) ? yielding(current.spec, wanted) : undefined
+    return claimed && wanted.some((claims) => claimsConflict(claimed, claims)) ? withoutClaimed(current.spec, wanted) : undefined
   }
   const final = planner.specs.get(name)
   switch (step.type) {
     case 'write': {
-      const spec = final && step.lends ? lending(final, planner.routesYieldedBy(name)) : final
+      const spec = final && step.lends ? withOutgoingRoutes(final, planner.routesYieldedBy(name)) : final
       if (spec === undefined || step.awaits === undefined) return spec
-      return awaiting(spec, [
+      return specBeforeHandover(spec, [
         ...step.awaits.routes.map((holder) => ({ ...planner.initialClaims(holder), published: [], bound: [] })),
         ...step.awaits.ports.map((holder) => ({ ...planner.initialClaims(holder), routes: [] })),
       ])
@@ -52,10 +60,10 @@ export function specOfStep(
   }
 }
 
-/** Unlike `yielding`, this publishes no port in place of a route, because the namespace may have none. */
+/** Unlike `withoutClaimed`, this publishes no port in place of a route, because the namespace may have none. */
 function withdrawing({ spec, ports }: Pick<FoundService, 'spec' | 'ports'>, addresses: readonly string[]): ServiceSpec {
   const published = claimsOf(spec, ports).published.filter((claim) => addresses.includes(formatClaim(claim)))
-  if (published.length > 0) return yielding(spec, [{ routes: addresses, published, bound: [], volumes: [] }])
+  if (published.length > 0) return withoutClaimed(spec, [{ routes: addresses, published, bound: [], volumes: [] }])
   const retained = spec.routes?.filter((route) => !addresses.includes(routeKey(route))) ?? []
   const next = withOnlyRoutes(spec, retained)
   const first = ports.find(({ protocol }) => protocol === 'tcp')

@@ -22,7 +22,7 @@ export interface RunRecord {
 }
 
 /** Consecutive times of a schedule that got no run. Both ends are wall clock times of the schedule. */
-export interface SkippedTimes {
+export interface SkippedRuns {
   readonly fromMs: number
   readonly toMs: number
   readonly why: string

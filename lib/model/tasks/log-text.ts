@@ -13,13 +13,13 @@ export function plainText(text: string): string {
   return text.replace(codes, '').replaceAll('\r', ' ')
 }
 
-export type Field = readonly [name: string, value: string]
+export type LogField = readonly [name: string, value: string]
 
 export interface JsonLine {
-  readonly level: Field | undefined
+  readonly level: LogField | undefined
   readonly message: string
   /** The other fields. Those of an inner object have names such as `err.stack`. */
-  readonly fields: readonly Field[]
+  readonly fields: readonly LogField[]
 }
 
 /** A longer line stays text, which bounds the work for each line. */
@@ -49,8 +49,8 @@ function parseExactly(text: string): object {
   return JSON.parse(text.replace(stringOrNumber, (token) => (/^-?\d{16}/.test(token) ? `"${token}"` : token)))
 }
 
-function fieldsOf(object: object, above: readonly string[]): Field[] {
-  return Object.entries(object).flatMap(([name, value]): Field[] => {
+function fieldsOf(object: object, above: readonly string[]): LogField[] {
+  return Object.entries(object).flatMap(([name, value]): LogField[] => {
     const path = [...above, name]
     const hasFields = typeof value === 'object' && value !== null && !Array.isArray(value) && Object.keys(value).length > 0
     if (hasFields && path.length < depthMax) return fieldsOf(value, path)
@@ -61,12 +61,12 @@ function fieldsOf(object: object, above: readonly string[]): Field[] {
 /** pino and Bunyan write the levels 10 to 60. */
 const numberedLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal']
 
-export function levelText([, value]: Field): string {
+export function levelText([, value]: LogField): string {
   return numberedLevels[Number(value) / 10 - 1] ?? value
 }
 
 /** Whether a field is shown beside the message. A row has its time already, and a value of several lines stands below it. */
-export function isInline([name, value]: Field): boolean {
+export function isInline([name, value]: LogField): boolean {
   return !/^(?:time|ts|@?timestamp|@t)$/.test(name) && !value.includes('\n')
 }
 

@@ -5,7 +5,7 @@ import { abilitiesOn } from '../nodes/driver-status.js'
 import { lateDeathMs, type Node } from '../nodes/node.js'
 import { hasNodeReason } from '../nodes/node-status.js'
 import type { ResolvedServiceSpec } from '../spec/service.js'
-import { isTerminal, rank, type Task, type TaskState } from './task.js'
+import { isTerminal, type Task, type TaskState, taskStateRank } from './task.js'
 
 type Template = Pick<ResolvedServiceSpec['task'], 'image' | 'selfFenceAfterMs'> & { readonly driver?: string }
 
@@ -17,7 +17,7 @@ export const peerRestartWaitMs = 60_000
 /** Whether a task in this state keeps running without its peer. A self-fencing task never does. */
 export function outlivesPeer(template: Template, state: TaskState, { recover }: Abilities): boolean {
   const isRetained = recover && isContainer(template) && template.selfFenceAfterMs === undefined
-  return isRetained && rank(state) >= rank('starting') && !isTerminal(state)
+  return isRetained && taskStateRank(state) >= taskStateRank('starting') && !isTerminal(state)
 }
 
 /**

@@ -6,7 +6,7 @@
 import { type Task, taskId } from './task.js'
 
 /** The time in which a node could not observe a task, on the leader's clock. Several gaps of a task count as one. */
-export interface Gap {
+export interface ObservationGap {
   readonly sinceMs: number
   /** Absent while the gap lasts. */
   readonly untilMs?: number
@@ -14,35 +14,35 @@ export interface Gap {
 }
 
 /** By task id. */
-export type Gaps = ReadonlyMap<string, Gap>
+export type ObservationGaps = ReadonlyMap<string, ObservationGap>
 
-export interface Reports {
+export interface NodeReports {
   /** The leader time up to which the failures of the node's tasks are in the tables. */
   reportedUntilMs(node: string): number
   /** Asks for a report right after `atMs`, and for another plan once it has come. It never affects the current plan. */
   requestReport(node: string, atMs: number): void
-  gapsOn(node: string): Gaps
+  gapsOn(node: string): ObservationGaps
   /** Up to this time a new leader assumes the reports, instead of waiting for them. */
   readonly assumedUntilMs?: number
 }
 
 /** A task, or any task without a gap on a node. */
-export type Reported = Pick<Task, 'node'> | Pick<Task, 'node' | 'service' | 'slot' | 'generation'>
+export type ReportedTask = Pick<Task, 'node'> | Pick<Task, 'node' | 'service' | 'slot' | 'generation'>
 
 /** A new leader assumes that a node had reported until this long ago. By default, a node that is silent for longer is down. */
 export const inheritedMs = 60_000
 
-export const noGaps: Gaps = new Map()
+export const noGaps: ObservationGaps = new Map()
 
 /** For forecasts, which assume that every node reports at once. */
-export const instantReports: Reports = {
+export const instantReports: NodeReports = {
   reportedUntilMs: () => Number.POSITIVE_INFINITY,
   requestReport() {},
   gapsOn: () => noGaps,
 }
 
 /** True until the task's node has reported on the whole period. Call it before the period ends too, so that the report is prompt. */
-export function awaitsReport(reports: Reports, task: Reported, fromMs: number, periodMs: number): boolean {
+export function awaitsReport(reports: NodeReports, task: ReportedTask, fromMs: number, periodMs: number): boolean {
   if (task.node === undefined || periodMs === 0) return false
   const endMs = periodEndMs(gapOf(reports, task), fromMs, periodMs)
   if (endMs === Number.POSITIVE_INFINITY) return true
@@ -51,23 +51,23 @@ export function awaitsReport(reports: Reports, task: Reported, fromMs: number, p
   return true
 }
 
-export function gapOf(reports: Pick<Reports, 'gapsOn'>, task: Reported): Gap | undefined {
+export function gapOf(reports: Pick<NodeReports, 'gapsOn'>, task: ReportedTask): ObservationGap | undefined {
   const gaps = task.node === undefined ? noGaps : reports.gapsOn(task.node)
   return gaps.size > 0 && 'slot' in task ? gaps.get(taskId(task)) : undefined
 }
 
 /** A period that a gap interrupts begins again after the gap. Its end is infinite while the gap lasts. */
-export function periodEndMs(gap: Gap | undefined, fromMs: number, periodMs: number): number {
+export function periodEndMs(gap: ObservationGap | undefined, fromMs: number, periodMs: number): number {
   if (gap === undefined || fromMs + periodMs <= gap.sinceMs) return fromMs + periodMs
   return Math.max(fromMs, gap.untilMs ?? Number.POSITIVE_INFINITY) + periodMs
 }
 
-export function isOpen(gap: Gap | undefined): gap is Gap {
+export function isOpen(gap: ObservationGap | undefined): gap is ObservationGap {
   return gap !== undefined && gap.untilMs === undefined
 }
 
 /** For a version that has had a gap. The gap may still last, so a new leader assumes nothing about its tasks. */
-export function withoutAssumptions(reports: Reports): Reports {
+export function withoutAssumptions(reports: NodeReports): NodeReports {
   const { assumedUntilMs = 0 } = reports
   return {
     reportedUntilMs: (node) => (reports.reportedUntilMs(node) > assumedUntilMs ? reports.reportedUntilMs(node) : 0),
@@ -78,6 +78,6 @@ export function withoutAssumptions(reports: Reports): Reports {
 }
 
 /** Why a rollout or a deploy waits. @param task Such as `web.1 on host-2`. */
-export function unobservedText(task: string, { why }: Pick<Gap, 'why'>): string {
+export function unobservedText(task: string, { why }: Pick<ObservationGap, 'why'>): string {
   return `waits until ${task} can be observed again: ${why}`
 }

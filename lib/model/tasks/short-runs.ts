@@ -3,12 +3,12 @@
 import type { ServiceSpec } from '../spec/service.js'
 import { isServer } from '../stacks/stack-mode.js'
 import { endedByOwnFault, type Task } from './task.js'
-import { type Explained, hasReason } from './task-status.js'
+import { hasReason, type TaskWithReason } from './task-status.js'
 
 /** Servers have shorter restart delays, and one that exits with 0 must not pass for a periodic task. */
 const periodLeastMs = 60_000
 
-type Attempt = Explained & Pick<Task, 'observed' | 'generation'>
+type Attempt = TaskWithReason & Pick<Task, 'observed' | 'generation'>
 
 /** True if the restart delay serves as a schedule. */
 export function isPeriodic({ mode, restart: { when = 'any', delayMs = 0 } = {}, ports, routes }: ServiceSpec): boolean {

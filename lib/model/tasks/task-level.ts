@@ -1,4 +1,4 @@
-import type { Cluster } from '../cluster.js'
+import type { ClusterRecord } from '../cluster.js'
 import { levelOf } from '../level.js'
 import type { ResolvedServiceSpec } from '../spec/service.js'
 import { levelOfTaskFields } from '../spec/spec-level.js'
@@ -8,7 +8,7 @@ import { hasTemplate } from './task-templates.js'
  * The level that a node must support to run this task correctly. At cluster level 1 any node qualifies, because the oldest
  * manager would accept any node too.
  */
-export function levelOfTask(cluster: Pick<Cluster, 'level'> | undefined, task: ResolvedServiceSpec['task']): number {
+export function levelOfTask(cluster: Pick<ClusterRecord, 'level'> | undefined, task: ResolvedServiceSpec['task']): number {
   if (levelOf(cluster) < 2) return 1
   const ofFields = levelOfTaskFields(task)
   if (ofFields >= 3) return ofFields

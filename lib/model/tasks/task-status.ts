@@ -11,7 +11,7 @@ export interface TaskStatus {
 }
 
 /** A task's record, a worker's report, or a task as the API returns it. */
-export type Explained = TaskStatus | { readonly why: string; readonly reason?: TaskReason }
+export type TaskWithReason = TaskStatus | { readonly why: string; readonly reason?: TaskReason }
 
 export const reasonLevel = 7
 
@@ -41,16 +41,16 @@ export function taskStatus(reason: TaskReason, charsMax = Number.POSITIVE_INFINI
   return routine.has(reason.code) ? { message: message.slice(0, charsMax) } : { message, reason }
 }
 
-export function taskReason(task: Explained): TaskReason {
+export function taskReason(task: TaskWithReason): TaskReason {
   return task.reason ?? parseTaskText('message' in task ? task.message : task.why)
 }
 
-export function hasReason(task: Explained, ...codes: readonly TaskReason['code'][]): boolean {
+export function hasReason(task: TaskWithReason, ...codes: readonly TaskReason['code'][]): boolean {
   return codes.includes(taskReason(task).code)
 }
 
 /** The reason as a sentence for people. */
-export function taskText(task: Explained): string {
+export function taskText(task: TaskWithReason): string {
   return describeTaskReason(taskReason(task))
 }
 

@@ -5,7 +5,7 @@
  */
 
 import type { InNamespace } from '../tenants/namespace.js'
-import { type Explained, hasReason, type TaskStatus } from './task-status.js'
+import { hasReason, type TaskStatus, type TaskWithReason } from './task-status.js'
 
 /** A task may only move to a state later in this list. */
 export const taskStates = [
@@ -34,18 +34,18 @@ export type DesiredState = 'ready' | 'running' | 'shutdown' | 'remove'
 const rankOf = new Map<TaskState, number>(taskStates.map((state, rank) => [state, rank]))
 
 /** The index of a state in `taskStates`. */
-export function rank(state: TaskState): number {
+export function taskStateRank(state: TaskState): number {
   return rankOf.get(state) ?? -1
 }
 
 /** True when `to` is strictly later than `from`; states never go back, and an attempt ends once. */
 export function canAdvance(from: TaskState, to: TaskState): boolean {
-  return !isTerminal(from) && rank(to) > rank(from)
+  return !isTerminal(from) && taskStateRank(to) > taskStateRank(from)
 }
 
 /** True for the states after `running`: the task has ended and its resources are free. */
 export function isTerminal(state: TaskState): boolean {
-  return rank(state) > rank('running')
+  return taskStateRank(state) > taskStateRank('running')
 }
 
 /** The replicated record of one attempt. Small on purpose: the spec is stored once, under (service, specVersion). */
@@ -97,7 +97,7 @@ export function parseTaskId(id: string): { service: string; slot: number; genera
   return { service: parts[1] as string, slot: Number(parts[2]), generation: Number(parts[3]) }
 }
 
-type Observed = Pick<Task, 'observed'> & Explained
+type Observed = Pick<Task, 'observed'> & TaskWithReason
 
 /** True if the task ended because its node was lost or no longer suits it. The restart policy does not count that as a failure. */
 export function wasDisplaced(task: Observed): boolean {

@@ -1,7 +1,7 @@
 /** What tasks use and what proxies pass to them, as nodes report it and planners read it. None of it enters the log. Pure. */
 
 /** A metric summed over the tasks for which it is known. */
-export interface Sum {
+export interface UsageSum {
   readonly total: number
   readonly tasks: number
 }
@@ -18,7 +18,7 @@ export interface TaskMetrics {
 }
 
 /** What the proxies of one node have passed to a service or a task during the last two seconds. */
-export interface Traffic {
+export interface TrafficSample {
   /** Counted on arrival, so also while they wait for a task. A TCP connection or a UDP session counts as one request. */
   readonly requestsPerSecond: number
   readonly errorsPerSecond: number
@@ -37,12 +37,12 @@ export interface Traffic {
 /** What all proxies of a node pass on. */
 export interface NodeTraffic {
   /** By the id of a service or a task. */
-  readonly byId: ReadonlyMap<string, Traffic>
+  readonly byId: ReadonlyMap<string, TrafficSample>
   /** A proxy has stopped reporting. */
   readonly isBlind: boolean
 }
 
-export const noTraffic: Traffic = {
+export const noTraffic: TrafficSample = {
   requestsPerSecond: 0,
   errorsPerSecond: 0,
   connections: 0,
@@ -53,20 +53,20 @@ export const noTraffic: Traffic = {
 
 /** The sums for one service on one node. `cpus`, `memoryBytes` and `metric` cover the ready tasks. */
 export interface UsageRow {
-  readonly cpus?: Sum
-  readonly memoryBytes?: Sum
-  readonly metric?: Sum
+  readonly cpus?: UsageSum
+  readonly memoryBytes?: UsageSum
+  readonly metric?: UsageSum
   /** Why the gauge has no value, taken from one of the ready tasks that lack it. */
   readonly metricFault?: string
   /** The tasks that start, stop or fail their ready check. */
   readonly unready?: Pick<TaskMetrics, 'cpus' | 'memoryBytes'>
   /** Absent while nothing passes. The tasks may run on any node. */
-  readonly traffic?: Traffic
+  readonly traffic?: TrafficSample
 }
 
 /** The sums for one service over all nodes whose metrics are fresh. */
 export interface ServiceSums extends Omit<UsageRow, 'traffic'> {
-  readonly traffic: Traffic
+  readonly traffic: TrafficSample
   /**
    * The nodes that are not down and have no fresh metrics: they are silent, have just started, or run an earlier release. While
    * there are any, `traffic` is only a lower bound.
@@ -88,7 +88,7 @@ export function bucketOf(durationMs: number): number {
 }
 
 /** The duration that 95 % of the requests stayed below, as the geometric middle of its bucket. */
-export function p95Of({ latencies }: Pick<Traffic, 'latencies'>): number | undefined {
+export function p95Of({ latencies }: Pick<TrafficSample, 'latencies'>): number | undefined {
   let left = 0.95 * countResponses(latencies)
   for (let at = 0; at < latencies.length; at += 2) {
     left -= latencies[at + 1] as number
@@ -97,7 +97,7 @@ export function p95Of({ latencies }: Pick<Traffic, 'latencies'>): number | undef
   return undefined
 }
 
-export function meanLatencyOf({ latencySumMs, latencies }: Traffic): number | undefined {
+export function meanLatencyOf({ latencySumMs, latencies }: TrafficSample): number | undefined {
   const responseCount = countResponses(latencies)
   return responseCount > 0 ? latencySumMs / responseCount : undefined
 }
@@ -107,7 +107,7 @@ function countResponses(latencies: readonly number[]): number {
 }
 
 /** `a` plus `weight` times `b`. The buckets of the result ascend. */
-export function addTraffic(a: Traffic, b: Traffic, weight = 1): Traffic {
+export function addTraffic(a: TrafficSample, b: TrafficSample, weight = 1): TrafficSample {
   const counts: number[] = []
   for (const [{ latencies }, times] of [[a, 1] as const, [b, weight] as const])
     for (let at = 0; at < latencies.length; at += 2) {
@@ -117,7 +117,7 @@ export function addTraffic(a: Traffic, b: Traffic, weight = 1): Traffic {
   return {
     requestsPerSecond: a.requestsPerSecond + weight * b.requestsPerSecond,
     errorsPerSecond: a.errorsPerSecond + weight * b.errorsPerSecond,
-    ...known({ servedPerSecond: addKnown(a.servedPerSecond, b.servedPerSecond && weight * b.servedPerSecond) }),
+    ...definedFields({ servedPerSecond: addKnown(a.servedPerSecond, b.servedPerSecond && weight * b.servedPerSecond) }),
     connections: a.connections + weight * b.connections,
     inFlight: a.inFlight + weight * b.inFlight,
     latencySumMs: a.latencySumMs + weight * b.latencySumMs,
@@ -131,18 +131,18 @@ export function addKnown(a: number | undefined, b: number | undefined): number |
 }
 
 export function addRows(a: UsageRow, b: UsageRow): UsageRow {
-  const add = (x: Sum | undefined, y: Sum | undefined): Sum | undefined =>
+  const add = (x: UsageSum | undefined, y: UsageSum | undefined): UsageSum | undefined =>
     x && y ? { total: x.total + y.total, tasks: x.tasks + y.tasks } : (x ?? y)
   const unready = (a.unready ?? b.unready) && {
     cpus: addKnown(a.unready?.cpus, b.unready?.cpus),
     memoryBytes: addKnown(a.unready?.memoryBytes, b.unready?.memoryBytes),
   }
-  return known({
+  return definedFields({
     cpus: add(a.cpus, b.cpus),
     memoryBytes: add(a.memoryBytes, b.memoryBytes),
     metric: add(a.metric, b.metric),
     metricFault: a.metricFault ?? b.metricFault,
-    unready: unready && known(unready),
+    unready: unready && definedFields(unready),
     traffic: a.traffic && b.traffic ? addTraffic(a.traffic, b.traffic) : (a.traffic ?? b.traffic),
   })
 }
@@ -153,7 +153,7 @@ export function totalOf(row: UsageRow, metric: 'cpus' | 'memoryBytes'): number |
 }
 
 /** Leaves out the fields that are undefined. */
-export function known<T extends object>(fields: T): { [Key in keyof T]?: Exclude<T[Key], undefined> } {
+export function definedFields<T extends object>(fields: T): { [Key in keyof T]?: Exclude<T[Key], undefined> } {
   const result: Record<string, unknown> = {}
   for (const key in fields) if (fields[key] !== undefined) result[key] = fields[key]
   return result as never

@@ -1,6 +1,6 @@
 /** An access key lets a client act with one role, in one namespace. */
 
-import { check, text } from '../validate.js'
+import { checkSchema, text } from '../validate.js'
 import { type InNamespace, namespaceOf } from './namespace.js'
 
 /** The roles that an access key can have. */
@@ -23,7 +23,7 @@ export function labelOfKey({ name, namespace }: Pick<KeyHolder, 'name' | 'namesp
 }
 
 /** The replicated record. It holds a hash of the key's public half, so nothing in it helps to rebuild the key. */
-export interface AccessKey extends InNamespace {
+export interface AccessKeyRecord extends InNamespace {
   /** The start of `fingerprint`. */
   readonly id: string
   readonly name: string
@@ -70,7 +70,7 @@ const nameSchema = text(/^[A-Za-z0-9][\w.@-]{0,62}$/, '1 to 63 letters, digits, 
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkKeyName(value: unknown): string {
-  return check(nameSchema, value, 'name')
+  return checkSchema(nameSchema, value, 'name')
 }
 
 export function idOfKey(fingerprint: string): string {
@@ -82,6 +82,6 @@ export function hourOf(wallMs: number): number {
   return Math.floor(wallMs / 3_600_000) * 3_600_000
 }
 
-export function holderOf({ id, name, role, namespace, reachesAll }: AccessKey): KeyHolder {
+export function holderOf({ id, name, role, namespace, reachesAll }: AccessKeyRecord): KeyHolder {
   return { id, name, role, ...(!reachesAll && { namespace: namespaceOf({ namespace }) }) }
 }

@@ -64,8 +64,8 @@ export function groupsOfNetwork(engine: EngineNetwork | undefined): readonly Set
 
 export function specViolations(tenant: Tenant, spec: ServiceSpec, resolved: ResolvedServiceSpec): readonly PolicyViolation[] {
   const hint = (path: string) => (path === 'task.driver' && spec.task.driver === undefined ? 'a task without an image ' : '')
-  const settings = closed(tenant, guardedInSpec(spec)).map(({ path, why }) => ({ path, why: hint(path) + why }))
-  return [...settings, ...ungranted(tenant, resolved, portIndexes(spec))]
+  const settings = closedSettingViolations(tenant, guardedInSpec(spec)).map(({ path, why }) => ({ path, why: hint(path) + why }))
+  return [...settings, ...grantViolations(tenant, resolved, portIndexes(spec))]
 }
 
 /** For each resolved port, its position in the spec. A short form may stand for several ports. */
@@ -88,14 +88,14 @@ export function callerViolations(
 }
 
 export function networkViolations(tenant: Tenant, engine: EngineNetwork | undefined): readonly PolicyViolation[] {
-  return closed(tenant, guardedIn(engine, networkRows, 'engine'))
+  return closedSettingViolations(tenant, guardedIn(engine, networkRows, 'engine'))
 }
 
 export function buildViolations(tenant: Tenant, settings: object): readonly PolicyViolation[] {
-  return closed(tenant, guardedIn(settings, buildRows))
+  return closedSettingViolations(tenant, guardedIn(settings, buildRows))
 }
 
-export function closed({ name, allow }: Tenant, guarded: Iterable<GuardedSetting>): readonly PolicyViolation[] {
+export function closedSettingViolations({ name, allow }: Tenant, guarded: Iterable<GuardedSetting>): readonly PolicyViolation[] {
   return [...guarded]
     .filter(({ group }) => !isAllowed(group, allow))
     .map(({ path, group }) => ({
@@ -108,7 +108,11 @@ export function closed({ name, allow }: Tenant, guarded: Iterable<GuardedSetting
  * The hosts and ports of a spec that were not given to its namespace.
  * @param indexes For each resolved port, its position in the user's list.
  */
-export function ungranted(tenant: Tenant, spec: ResolvedServiceSpec, indexes?: readonly number[]): readonly PolicyViolation[] {
+export function grantViolations(
+  tenant: Tenant,
+  spec: ResolvedServiceSpec,
+  indexes?: readonly number[],
+): readonly PolicyViolation[] {
   const { name, hosts = [], ports = [] } = tenant
   const violations = new Map<string, string>()
   const foreign = (what: string, own: readonly string[], flag: string): string =>

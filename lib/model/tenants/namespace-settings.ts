@@ -3,10 +3,10 @@
 import { bytesFrom, cpus, priority } from '../spec/spec-values.js'
 import {
   anything,
-  check,
+  checkSchema,
   flag,
   integerInRange,
-  invalid,
+  invalidSpecError,
   listOf,
   nullable,
   number,
@@ -108,7 +108,7 @@ export function checkSettings(input: unknown, quotas: Readonly<Record<string, Pi
     blockMetadata: optional(flag()),
   })
   const change = plainData(input, '') as SettingsChange
-  check(schema, change, '')
+  checkSchema(schema, change, '')
   const { allow, hosts, ports } = change
   return {
     ...change,
@@ -121,7 +121,7 @@ export function checkSettings(input: unknown, quotas: Readonly<Record<string, Pi
 function checkRange(input: unknown, index: number): string {
   const range = typeof input === 'string' || typeof input === 'number' ? readPortRange(String(input)) : undefined
   if (range !== undefined) return [...new Set(range)].join('-')
-  throw invalid(`ports[${index}]`, 'expected a port from 1 to 65535, or a range such as 8000-8099', input)
+  throw invalidSpecError(`ports[${index}]`, 'expected a port from 1 to 65535, or a range such as 8000-8099', input)
 }
 
 /** Lists are replaced, and maps are merged. @param change From `checkSettings`. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
@@ -133,7 +133,8 @@ export function withSettings<Was extends NamespaceSettings>(was: Was, change: Se
   const next: Was = { ...was, ...change, ...merged('quota'), ...merged('defaults') }
   for (const resource of ['Cpus', 'MemoryBytes'] as const) {
     const { [`reserve${resource}` as const]: reserve = 0, [`limit${resource}` as const]: limit = reserve } = next.defaults ?? {}
-    if (limit < reserve) throw invalid(`defaults.limit${resource}`, `is below defaults.reserve${resource}; raise it`, limit)
+    if (limit < reserve)
+      throw invalidSpecError(`defaults.limit${resource}`, `is below defaults.reserve${resource}; raise it`, limit)
   }
   return next
 }

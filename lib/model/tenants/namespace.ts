@@ -1,7 +1,7 @@
 /** A namespace holds one team's objects. Records of `default` name no namespace, so they keep the bytes of earlier releases. */
 
 import { SkeinError } from '../../base/errors.js'
-import { check, text } from '../validate.js'
+import { checkSchema, text } from '../validate.js'
 import type { NamespaceSettings } from './namespace-settings.js'
 
 export const defaultNamespace = 'default'
@@ -49,7 +49,7 @@ export function inNamespace(namespace: string | undefined): InNamespace | undefi
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkNamespaceName(value: unknown, path = 'name'): string {
-  return check(nameSchema, value, path)
+  return checkSchema(nameSchema, value, path)
 }
 
 /** Tells a namespace from a later one of the same name. */
@@ -69,7 +69,7 @@ export interface Visibility {
   readonly node?: string | undefined
 }
 
-export function sees(
+export function canSee(
   { namespace, seesAll, node }: Visibility,
   record: InNamespace & { readonly node?: string | undefined },
 ): boolean {

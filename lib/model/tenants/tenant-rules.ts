@@ -2,23 +2,23 @@
 
 import { defaultImageDriver, runsOnHost } from '../nodes/driver-abilities.js'
 import { stackLabel } from '../stacks/stack-label.js'
-import type { Openness, SettingGroup } from './tenant.js'
+import type { SettingGroup, TenantPermission } from './tenant.js'
 
 type Texts = Readonly<Record<string, string>>
 
 const only =
   (form: RegExp, group: SettingGroup) =>
-  (value: string | readonly string[]): Openness =>
+  (value: string | readonly string[]): TenantPermission =>
     [value].flat().every((each) => form.test(each)) || group
 const onlyKeys =
   (form: RegExp, group: SettingGroup) =>
-  (value: object): Openness =>
+  (value: object): TenantPermission =>
     only(form, group)(Object.keys(value))
 
 export const tenantRules = {
-  driver: (name: string): Openness => name === defaultImageDriver || (runsOnHost(name) ? 'process' : 'drivers'),
+  driver: (name: string): TenantPermission => name === defaultImageDriver || (runsOnHost(name) ? 'process' : 'drivers'),
   /** Drivers find their containers and volumes by such labels. */
-  engineLabels: (labels: Texts): Openness =>
+  engineLabels: (labels: Texts): TenantPermission =>
     Object.keys(labels).every((key) => key === stackLabel || !/^(?:skein|com\.docker)\./i.test(key)) || 'all',
   /** An engine grants these anyway, so that adding them only undoes `capDrop`. NET_RAW would allow forged packets. */
   capAdd: only(
@@ -33,7 +33,7 @@ export const tenantRules = {
   hosts: only(/^(?!.*:host-gateway$)/, 'host-network'),
   /** The node forwards the queries, so a loopback address would be the node's own. */
   dnsServers: only(/^(?!127\.|0|:|169\.254\.|fe80:)/i, 'host-network'),
-  oomScoreAdj: (score: number): Openness => score >= 0 || 'privileged',
+  oomScoreAdj: (score: number): TenantPermission => score >= 0 || 'privileged',
   /** Other drivers write to the node's journal, or make the engine connect from the node. */
   loggingDriver: only(/^(?:local|json-file|none)$/, 'logging'),
   loggingOptions: onlyKeys(/^(?:max-size|max-file|compress|tag|labels|labels-regex|env|env-regex|mode)$/, 'logging'),
@@ -41,7 +41,7 @@ export const tenantRules = {
   mountType: only(/^(?:volume|tmpfs|files)$/, 'host-paths'),
   volumeDriver: only(/^local$/, 'foreign-volumes'),
   /** The local driver passes its options to mount(2), which can bind any path or device of the node. */
-  volumeOptions: ({ type, o = '', device, ...others }: Texts): Openness => {
+  volumeOptions: ({ type, o = '', device, ...others }: Texts): TenantPermission => {
     if (type === undefined && device === undefined && o === '') return Object.keys(others).length === 0 || 'foreign-volumes'
     return /^(?:nfs4?|cifs)$/.test(type ?? '') && !/bind|remount|\{\{/.test(o) ? 'foreign-volumes' : 'host-paths'
   },

@@ -22,10 +22,10 @@ export const settingGroups = [
 export type SettingGroup = (typeof settingGroups)[number]
 
 /** True if any tenant may set it, and otherwise the group that must be open. */
-export type Openness = true | SettingGroup
+export type TenantPermission = true | SettingGroup
 
 /** A function decides by the field's value, which has been validated. */
-export type TenantRule = Openness | ((value: never) => Openness)
+export type TenantRule = TenantPermission | ((value: never) => TenantPermission)
 
 export interface TenantRow {
   /** Left out: closed, unless the namespace allows `all`. */

@@ -5,12 +5,12 @@ import { copyPathOf } from '../data/files.js'
 import { resolveServiceSpec } from '../spec/resolve-service.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
 import { type Route, routeKey } from './http-route.js'
-import { claimsOfTask, collide, type PortClaim, type ResolvedPort } from './port.js'
+import { claimsOfTask, type PortClaim, portsCollide, type ResolvedPort } from './port.js'
 import { ingressClaims } from './resolve-ports.js'
-import { finderOf, guardingSpellings, uncovers } from './route-guards.js'
+import { exposesGuardedRoute, finderOf, guardingSpellings } from './route-guards.js'
 
 /** What a service holds, or wants. */
-export interface Claims {
+export interface ServiceClaims {
   /** Host and path of each route. */
   readonly routes: readonly string[]
   /** The ports on which every node listens for the service. */
@@ -22,7 +22,7 @@ export interface Claims {
 }
 
 /** @param ports Of an existing service, with the free ports that the cluster chose. */
-export function claimsOf(spec: ServiceSpec, ports?: readonly ResolvedPort[]): Claims {
+export function claimsOf(spec: ServiceSpec, ports?: readonly ResolvedPort[]): ServiceClaims {
   const { resolved } = resolveServiceSpec(spec)
   return {
     routes: (resolved.routes ?? []).map(({ host, path }) => host + path),
@@ -37,18 +37,18 @@ export function claimsOf(spec: ServiceSpec, ports?: readonly ResolvedPort[]): Cl
 }
 
 /** True if the store would refuse one of two services with these claims. */
-export function contest(a: Claims, b: Claims): boolean {
+export function claimsConflict(a: ServiceClaims, b: ServiceClaims): boolean {
   if (a.routes.some((route) => b.routes.includes(route))) return true
   return overlap(a.published, [...b.published, ...b.bound]) || overlap(a.bound, b.published)
 }
 
 /** True if a new service cannot even be tried while the old service runs. */
-export function excludes(old: Claims, next: Claims): boolean {
+export function cannotRunTogether(old: ServiceClaims, next: ServiceClaims): boolean {
   return overlap(next.bound, [...old.bound, ...old.published]) || next.volumes.some((name) => old.volumes.includes(name))
 }
 
 /** The spec without the routes and published ports that `others` have. Its tasks stay the same, unless they bind such a port. */
-export function yielding(spec: ServiceSpec, others: readonly Claims[]): ServiceSpec {
+export function withoutClaimed(spec: ServiceSpec, others: readonly ServiceClaims[]): ServiceSpec {
   const { ports = [], routes = [] } = resolveServiceSpec(spec).resolved
   const isTaken = ({ published: port, protocol, address, mode }: ResolvedPort): boolean =>
     others.some(({ published, bound }) => {
@@ -79,7 +79,7 @@ export function withOnlyRoutes({ routes: _routes, ...spec }: ServiceSpec, routes
   return { ...spec, update: { ...spec.update, canary } }
 }
 
-export function routesWanted({ routes = [] }: ServiceSpec, others: readonly Claims[]): readonly Route[] {
+export function routesWanted({ routes = [] }: ServiceSpec, others: readonly ServiceClaims[]): readonly Route[] {
   return routes.filter((route) => others.some((other) => other.routes.includes(routeKey(route))))
 }
 
@@ -95,12 +95,12 @@ export function withRoutes(spec: ServiceSpec, routes: readonly Route[]): Service
 }
 
 /** Until the successor has the route, a wider route of the old or the next spec would serve its path without the guard. */
-export function givesGuard(spec: ServiceSpec, next: ServiceSpec, others: readonly Claims[]): boolean {
-  return [yielding(spec, others), next].some(({ routes }) => uncovers(routesWanted(spec, others), routes))
+export function givesGuard(spec: ServiceSpec, next: ServiceSpec, others: readonly ServiceClaims[]): boolean {
+  return [withoutClaimed(spec, others), next].some(({ routes }) => exposesGuardedRoute(routesWanted(spec, others), routes))
 }
 
 /** The next spec with the routes that have yet to move away. If a route's port is gone, it takes the port of the wider route. */
-export function lending(next: ServiceSpec, routes: readonly Route[]): ServiceSpec {
+export function withOutgoingRoutes(next: ServiceSpec, routes: readonly Route[]): ServiceSpec {
   const findWider = finderOf(next.routes ?? [])
   const served = routes.flatMap((route) => {
     if (withRoutes(next, [route]) !== undefined) return route
@@ -134,12 +134,14 @@ export function chosenReplicas(spec: ServiceSpec): number | undefined {
 /** Lists, by their positions in `ports`, the ports to which routes will lead once the service has taken them over. */
 const awaitedRoutesLabel = 'skein.awaited-routes'
 
-/** Like `yielding`, for the service that will take over. It must accept connections before it gets a route. */
-export function awaiting(spec: ServiceSpec, holders: readonly Claims[]): ServiceSpec {
+/** Like `withoutClaimed`, for the service that will take over. It must accept connections before it gets a route. */
+export function specBeforeHandover(spec: ServiceSpec, holders: readonly ServiceClaims[]): ServiceSpec {
   const awaited = routesWanted(spec, holders)
   const own = spec.routes?.filter((route) => !awaited.includes(route))
-  const standIns = awaited.filter((route) => uncovers([route], own)).map((route) => guardingSpellings(route, spec.name))
-  const interim = yielding(plusRoutes(spec, standIns), holders)
+  const standIns = awaited
+    .filter((route) => exposesGuardedRoute([route], own))
+    .map((route) => guardingSpellings(route, spec.name))
+  const interim = withoutClaimed(plusRoutes(spec, standIns), holders)
   const indexes = routedIndexesOf(resolveServiceSpec(spec).resolved)
   if (indexes.length === 0 || awaited.length === 0) return interim
   return { ...interim, labels: { ...spec.labels, [awaitedRoutesLabel]: indexes.join() } }
@@ -157,5 +159,5 @@ function unpublished({ published: _published, address: _address, ...port }: Reso
 }
 
 function overlap(some: readonly PortClaim[], others: readonly PortClaim[]): boolean {
-  return some.some((claim) => others.some((other) => collide(claim, other)))
+  return some.some((claim) => others.some((other) => portsCollide(claim, other)))
 }

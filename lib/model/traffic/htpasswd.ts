@@ -5,14 +5,14 @@ const bcryptCostMax = 14
 const bcryptForm = /^\$2[aby]\$(\d\d)\$[./A-Za-z\d]{53}$/
 const otherForms = /^(?:\$(?:apr1|1)\$[!-#%-~]{1,8}\$[./A-Za-z\d]{22}|\{SHA\}[+/A-Za-z\d]{27}=)$/
 
-export interface Users {
+export interface HtpasswdUsers {
   /** By user name. */
   readonly hashes: ReadonlyMap<string, string>
   /** The first reason to refuse the text. It never repeats a line, which may hold a password. */
   readonly fault: string | undefined
 }
 
-export function readUsers(text: string): Users {
+export function readUsers(text: string): HtpasswdUsers {
   const hashes = new Map<string, string>()
   let fault: string | undefined
   for (const [index, written] of text.split('\n').entries()) {

@@ -1,6 +1,6 @@
 /** Tasks of services that share a network can discover each other. A service that lists no network uses the default network. */
 import type { NamedHead } from '../head.js'
-import { check, flag, invalid, listOf, object, optional, plainData, text, textMap } from '../validate.js'
+import { checkSchema, flag, invalidSpecError, listOf, object, optional, plainData, text, textMap } from '../validate.js'
 import { parseSubnet } from './subnet.js'
 
 /** Networks one service may belong to. */
@@ -42,14 +42,14 @@ const driverOptionsMax = 16
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkEngineNetwork(value: unknown): EngineNetwork {
-  const engine = check(engineSchema, plainData(value, 'engine'), 'engine') as EngineNetwork
+  const engine = checkSchema(engineSchema, plainData(value, 'engine'), 'engine') as EngineNetwork
   const { subnet, existing, driverOptions = {} } = engine
   if (subnet !== undefined && parseSubnet(subnet) === undefined)
-    throw invalid('engine.subnet', `expected ${expectedSubnet}`, subnet)
+    throw invalidSpecError('engine.subnet', `expected ${expectedSubnet}`, subnet)
   if (Object.keys(driverOptions).length > driverOptionsMax)
-    throw invalid('engine.driverOptions', `expected at most ${driverOptionsMax} options`, undefined)
+    throw invalidSpecError('engine.driverOptions', `expected at most ${driverOptionsMax} options`, undefined)
   if (existing !== undefined && Object.keys(engine).length > 1)
-    throw invalid('engine.existing', 'an existing network keeps its settings; leave out the other keys', existing)
+    throw invalidSpecError('engine.existing', 'an existing network keeps its settings; leave out the other keys', existing)
   return engine
 }
 
@@ -91,5 +91,5 @@ export const defaultNetwork: Network = Object.freeze({
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkNetworkName(value: unknown, path = 'name'): string {
-  return check(nameSchema, value, path)
+  return checkSchema(nameSchema, value, path)
 }

@@ -73,7 +73,7 @@ export function claimsOfTask(task: Networking): readonly PortClaim[] {
   ])
 }
 
-export function collide(a: PortClaim, b: PortClaim): boolean {
+export function portsCollide(a: PortClaim, b: PortClaim): boolean {
   if (a.port !== b.port || a.protocol !== b.protocol) return false
   return isWildcard(a.address) || isWildcard(b.address) || a.address === b.address
 }

@@ -3,14 +3,14 @@ import { isIP } from 'node:net'
 import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
 import { schemaOf } from '../spec/spec-field.js'
 import { specFields } from '../spec/spec-fields.js'
-import { check, invalid } from '../validate.js'
+import { checkSchema, invalidSpecError } from '../validate.js'
 import {
   claimsOfTask,
-  collide,
   formatClaim,
   hasOwnAddress,
   type Port,
   type PortClaim,
+  portsCollide,
   type ResolvedPort,
   type TaskPort,
   variableOf,
@@ -21,9 +21,9 @@ const { fields } = specFields.ports
 const portSchema = schemaOf(fields)
 
 function checkPort(input: unknown, path: string): Port {
-  const port = check(portSchema, input, path) as Port
+  const port = checkSchema(portSchema, input, path) as Port
   if (port.address === undefined || isIP(port.address) !== 0) return port
-  throw invalid(`${path}.address`, `expected an IP address, got "${port.address}"`, port.address)
+  throw invalidSpecError(`${path}.address`, `expected an IP address, got "${port.address}"`, port.address)
 }
 
 /** Adds the ports to a resolved spec and to its task template. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
@@ -38,7 +38,8 @@ export function resolvePorts(resolved: ResolvedServiceSpec, input: ServiceSpec['
       rejectSameName(ports, port, path)
       rejectUnproxied(port, path)
       if (port.published) claims.push(newClaim(claims, { ...port, port: port.published }, path))
-      if (ports.push(port) > portsMax) throw invalid(path, `expected at most ${portsMax} ports in all; use shorter ranges`, item)
+      if (ports.push(port) > portsMax)
+        throw invalidSpecError(path, `expected at most ${portsMax} ports in all; use shorter ranges`, item)
     }
   }
   const result = withPorts(resolved, ports)
@@ -56,26 +57,30 @@ function withDefaults(port: Port, task: ResolvedServiceSpec['task']): ResolvedPo
 
 function rejectUnproxied({ proxyProtocol, protocol, mode, published }: ResolvedPort, path: string): void {
   if (proxyProtocol === undefined || (protocol === 'tcp' && mode === 'ingress' && published !== undefined)) return
-  throw invalid(`${path}.proxyProtocol`, 'only a published TCP port in ingress mode can send a PROXY header', proxyProtocol)
+  throw invalidSpecError(
+    `${path}.proxyProtocol`,
+    'only a published TCP port in ingress mode can send a PROXY header',
+    proxyProtocol,
+  )
 }
 
 function rejectSameName(others: readonly ResolvedPort[], port: ResolvedPort, path: string): void {
   if (port.name === undefined) return
   const variable = variableOf(port)
   if (others.some((other) => other.protocol === port.protocol && other.target !== port.target && variableOf(other) === variable))
-    throw invalid(`${path}.name`, `another port is named ${port.name} already; give each its own name`, port.name)
+    throw invalidSpecError(`${path}.name`, `another port is named ${port.name} already; give each its own name`, port.name)
 }
 
 function newClaim(others: readonly PortClaim[], claim: PortClaim, path: string): PortClaim {
-  if (!others.some((other) => collide(other, claim))) return claim
-  throw invalid(`${path}.published`, `port ${formatClaim(claim)} is published twice; publish it once`, claim.port)
+  if (!others.some((other) => portsCollide(other, claim))) return claim
+  throw invalidSpecError(`${path}.published`, `port ${formatClaim(claim)} is published twice; publish it once`, claim.port)
 }
 
 function rejectOwnTarget(spec: ResolvedServiceSpec): void {
   const ofTask = claimsOfTask(spec.task)
-  const claim = ingressClaims(spec).find((each) => ofTask.some((other) => collide(each, other)))
+  const claim = ingressClaims(spec).find((each) => ofTask.some((other) => portsCollide(each, other)))
   if (claim === undefined) return
-  throw invalid('ports', `the task listens on ${formatClaim(claim)} itself; publish another port`, claim.port)
+  throw invalidSpecError('ports', `the task listens on ${formatClaim(claim)} itself; publish another port`, claim.port)
 }
 
 /** Sets the ports of a spec, and derives those of its task template. */

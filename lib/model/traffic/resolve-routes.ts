@@ -3,7 +3,7 @@ import { isIP } from 'node:net'
 import { isContainer } from '../nodes/driver-abilities.js'
 import type { ResolvedServiceSpec } from '../spec/service.js'
 import { specFields } from '../spec/spec-fields.js'
-import { invalid } from '../validate.js'
+import { invalidSpecError } from '../validate.js'
 import { isBelow, type ResolvedRoute, type Route } from './http-route.js'
 import type { ResolvedPort } from './port.js'
 import { withPorts } from './resolve-ports.js'
@@ -21,15 +21,15 @@ export function resolveRoutes(spec: ResolvedServiceSpec, input: readonly Route[]
     if (!ports.includes(found)) ports.push(found)
     const route = { ...settings, host: host.toLowerCase(), path: path.replace(/(?<=.)\/$/, ''), portIndex: ports.indexOf(found) }
     if (routes.some((other) => other.host === route.host && other.path === route.path))
-      throw invalid(at, `${route.host}${route.path} is routed twice; route it once`, host)
+      throw invalidSpecError(at, `${route.host}${route.path} is routed twice; route it once`, host)
     if (route.tls === 'acme' && (host === '*' || isIP(host) !== 0))
-      throw invalid(
+      throw invalidSpecError(
         `${at}.tls`,
         `ACME needs a host name or a wildcard such as *.example.com, got ${host}; give the certificate as a secret`,
         host,
       )
     if (route.assets !== undefined && !isBelow(route.assets, route.path))
-      throw invalid(`${at}.assets`, `expected a path below ${route.path}, as the browser requests it`, route.assets)
+      throw invalidSpecError(`${at}.assets`, `expected a path below ${route.path}, as the browser requests it`, route.assets)
     routes.push(route)
   }
   return { ...withPorts(spec, ports), routes }
@@ -45,7 +45,7 @@ function findDeclared(ports: readonly ResolvedPort[], port: Route['port']): Reso
 }
 
 function impliedPort({ task }: ResolvedServiceSpec, port: Route['port'], at: string): ResolvedPort {
-  if (typeof port === 'string') throw invalid(`${at}.port`, `no TCP port is named ${port}; add it to ports`, port)
+  if (typeof port === 'string') throw invalidSpecError(`${at}.port`, `no TCP port is named ${port}; add it to ports`, port)
   const target = port ?? (isContainer(task) ? 80 : undefined)
   return { ...(target !== undefined && { target }), protocol: 'tcp', mode: 'ingress' }
 }

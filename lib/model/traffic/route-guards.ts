@@ -87,7 +87,7 @@ export function guardingReturned(present: ServiceSpec, restored: ServiceSpec, so
 }
 
 /** Whether one of the `remaining` routes would take the requests of a route that is `gone`, without its guards. */
-export function uncovers(gone: readonly Route[], remaining: readonly Route[] | undefined): boolean {
+export function exposesGuardedRoute(gone: readonly Route[], remaining: readonly Route[] | undefined): boolean {
   return guardChanges(gone, remaining).some(({ guards }) => guards.length > 0)
 }
 

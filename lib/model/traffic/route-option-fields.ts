@@ -1,7 +1,7 @@
 /** The rows of `spec-fields` for the options of a route. None replaces a task. */
 
 import { payloadNameSchema } from '../data/payload.js'
-import type { Table } from '../spec/spec-field.js'
+import type { SpecFieldTable } from '../spec/spec-field.js'
 import { bytesFrom, dayMs, milliseconds, someMilliseconds } from '../spec/spec-values.js'
 import { flag, flagOr, integerInRange, listOf, mapOf, oneOf, refine, type Schema, text } from '../validate.js'
 import { isAddressRange } from './address-ranges.js'
@@ -139,4 +139,4 @@ export const routeOptionFields = {
     fields: { responseMs: { ...option, schema: someMilliseconds }, idleMs: { ...option, schema: milliseconds } },
   },
   http2: { ...option, level: 8, schema: flag() },
-} as const satisfies Table<RouteOptions>
+} as const satisfies SpecFieldTable<RouteOptions>

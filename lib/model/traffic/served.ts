@@ -3,9 +3,9 @@ import type { ResolvedRoute } from './http-route.js'
 import type { ResolvedPort } from './port.js'
 
 /** An address is a route's `routeKey`, or a port's `formatClaim`. Empty lists are left out. */
-export interface Served {
+export interface ServedOverrides {
   /** Declared addresses whose requests still go to another service. */
-  readonly waiting?: readonly Waiting[]
+  readonly waiting?: readonly AwaitedAddress[]
   /** Declared addresses that a successor has taken. They return if the successor gives them up. */
   readonly yielded?: readonly string[]
   /** Addresses that are no longer declared, and are served until a successor takes them. */
@@ -13,7 +13,7 @@ export interface Served {
   readonly certificates?: readonly InterimCertificate[]
 }
 
-export interface Waiting {
+export interface AwaitedAddress {
   readonly address: string
   /** The address that takes the requests meanwhile: the same one, or a wider route. */
   readonly from: string
@@ -33,7 +33,7 @@ export interface InterimCertificate {
 }
 
 /** Lets a write declare addresses that another service of its stack has. */
-export interface Handover {
+export interface AddressHandover {
   /** Addresses that the service goes on serving if the write drops them, because a successor will follow. */
   readonly keeps: readonly string[]
 }
@@ -42,6 +42,6 @@ export interface Handover {
 export function retainedRoutes({
   held = [],
   certificates = [],
-}: Served = {}): readonly Pick<ResolvedRoute, 'host' | 'tls' | 'basicAuth'>[] {
+}: ServedOverrides = {}): readonly Pick<ResolvedRoute, 'host' | 'tls' | 'basicAuth'>[] {
   return [...held.flatMap(({ route }) => route ?? []), ...certificates.flatMap(({ source }) => source ?? [])]
 }

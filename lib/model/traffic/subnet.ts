@@ -35,7 +35,7 @@ export function formatSubnet({ first, size }: Subnet): string {
   return `${formatIPv4(first)}/${32 - Math.log2(size)}`
 }
 
-export function overlaps(a: Subnet, b: Subnet): boolean {
+export function subnetsOverlap(a: Subnet, b: Subnet): boolean {
   return a.first < b.first + b.size && b.first < a.first + a.size
 }
 
@@ -46,7 +46,7 @@ export function freeSubnet(pools: readonly Subnet[], taken: readonly Subnet[], n
     const count = pool.size / size
     for (let step = 0; step < count; step++) {
       const subnet = { first: pool.first + ((start + step) % count) * size, size }
-      if (!taken.some((other) => overlaps(subnet, other))) return subnet
+      if (!taken.some((other) => subnetsOverlap(subnet, other))) return subnet
     }
   }
   return undefined

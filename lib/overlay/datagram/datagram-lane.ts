@@ -1,10 +1,10 @@
 import type { DatagramSocket } from './datagram-socket.js'
-import { type DropReason, dropReasons, payloadMaxBytes, Sealing, type SealingOptions } from './sealing.js'
+import { dropReasons, PacketCipher, type PacketCipherOptions, type PacketDropReason, payloadMaxBytes } from './packet-cipher.js'
 
 /**
  * An authenticated packet. The sender holds the cluster key, but any holder of that key could have claimed the id in `sender`.
  */
-export interface Packet {
+export interface DatagramPacket {
   /** The source address, to which replies go. */
   readonly from: string
   /** Node id. */
@@ -24,10 +24,10 @@ export interface LaneCounters {
   /** Sends that the local operating system refused. */
   readonly localFaults: number
   /** Packets that arrived and were dropped, by reason. */
-  readonly dropped: Readonly<Record<DropReason, number>>
+  readonly dropped: Readonly<Record<PacketDropReason, number>>
 }
 
-export type DatagramLaneOptions = SealingOptions
+export type DatagramLaneOptions = PacketCipherOptions
 
 /**
  * Encrypted datagrams between the nodes of one cluster. Packets may be lost or reordered, but outsiders cannot forge or replay
@@ -35,19 +35,19 @@ export type DatagramLaneOptions = SealingOptions
  */
 export class DatagramLane implements AsyncDisposable {
   readonly #socket: DatagramSocket
-  readonly #sealing: Sealing
-  readonly #dropped = Object.fromEntries(dropReasons.map((reason) => [reason, 0])) as Record<DropReason, number>
+  readonly #sealing: PacketCipher
+  readonly #dropped = Object.fromEntries(dropReasons.map((reason) => [reason, 0])) as Record<PacketDropReason, number>
   #sent = 0
   #sentBytes = 0
   #received = 0
   #receivedBytes = 0
   #unsealed = 0
-  #listener: ((packet: Packet) => void) | undefined
+  #listener: ((packet: DatagramPacket) => void) | undefined
 
   /** Takes the socket over. */
   constructor(socket: DatagramSocket, options: DatagramLaneOptions) {
     this.#socket = socket
-    this.#sealing = new Sealing(options)
+    this.#sealing = new PacketCipher(options)
     socket.open((from, bytes) => this.#receive(from, bytes))
   }
 
@@ -92,7 +92,7 @@ export class DatagramLane implements AsyncDisposable {
   }
 
   /** Sets the single listener for authenticated packets. */
-  onPacket(listener: (packet: Packet) => void): void {
+  onPacket(listener: (packet: DatagramPacket) => void): void {
     this.#listener = listener
   }
 

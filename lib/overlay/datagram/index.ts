@@ -5,7 +5,7 @@
  * Source: memberlist's encrypted gossip and libnetwork's key rotation; nonces and keys by sender are our own.
  * @module
  */
-export { DatagramLane, type DatagramLaneOptions, type Packet } from './datagram-lane.js'
+export { DatagramLane, type DatagramLaneOptions, type DatagramPacket } from './datagram-lane.js'
 export type { DatagramSocket } from './datagram-socket.js'
-export { packetMaxBytes, payloadMaxBytes, sealBytes } from './sealing.js'
+export { packetMaxBytes, payloadMaxBytes, sealBytes } from './packet-cipher.js'
 export { UdpSocket } from './udp-socket.js'

@@ -5,7 +5,7 @@ export const bucketCount = 256
 export const hashBytes = 8
 
 /** 64 bits, as two halves. */
-export interface Hash {
+export interface Hash64 {
   readonly high: number
   readonly low: number
 }
@@ -16,10 +16,10 @@ interface OwnerProgress {
   readonly max: number
 }
 
-export interface Hashed {
+export interface OwnerHash {
   readonly owner: string
   /** The `summaryHash` of the owner's summary. */
-  readonly hash: Hash
+  readonly hash: Hash64
 }
 
 export function bucketOf(owner: string): number {
@@ -27,22 +27,22 @@ export function bucketOf(owner: string): number {
 }
 
 /** Hashes an owner's id and version summary. */
-export function summaryHash(owner: string, summary: OwnerProgress): Hash {
+export function summaryHash(owner: string, summary: OwnerProgress): Hash64 {
   return { high: halfOf(owner, 0x811c9dc5, summary), low: halfOf(owner, 0x9747b28c, summary) }
 }
 
 /** One 8-byte hash over all owners, independent of their order. */
-export function fingerprintOf(owners: Iterable<Hashed>): Uint8Array {
+export function fingerprintOf(owners: Iterable<OwnerHash>): Uint8Array {
   return sums(owners, 1, () => 0)
 }
 
 /** 8 bytes for each bucket; the order of the owners does not matter. */
-export function bucketHashes(owners: Iterable<Hashed>): Uint8Array {
+export function bucketHashes(owners: Iterable<OwnerHash>): Uint8Array {
   return sums(owners, bucketCount, bucketOf)
 }
 
 /** Numbers of the buckets that differ, ascending. */
-export function differing(a: Uint8Array, b: Uint8Array): number[] {
+export function differingBuckets(a: Uint8Array, b: Uint8Array): number[] {
   const found: number[] = []
   for (let bucket = 0; bucket < bucketCount; bucket++) {
     const [from, to] = [bucket * hashBytes, (bucket + 1) * hashBytes]
@@ -51,7 +51,7 @@ export function differing(a: Uint8Array, b: Uint8Array): number[] {
   return found
 }
 
-function sums(owners: Iterable<Hashed>, count: number, positionOf: (owner: string) => number): Uint8Array {
+function sums(owners: Iterable<OwnerHash>, count: number, positionOf: (owner: string) => number): Uint8Array {
   const words = new Uint32Array(count * 2)
   for (const { owner, hash } of owners) {
     const at = positionOf(owner) * 2

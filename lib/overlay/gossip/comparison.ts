@@ -10,11 +10,11 @@
  * Source: van Renesse et al. 2008 (Scuttlebutt). The fingerprint and the buckets are two levels of a Merkle tree.
  */
 import { type Random, shuffle } from '../../base/random.js'
-import { differing } from './buckets.js'
-import { type Delta, deltaBytes, nothing, type Summary } from './keyspace.js'
-import { chunkBytes, deltaMessages, fittingCount, type GossipMessage, type OwnerSummary, type Range } from './messages.js'
+import { differingBuckets } from './buckets.js'
+import { type Delta, deltaBytes, emptySummary, type KeyspaceSummary } from './keyspace.js'
+import { chunkBytes, type DigestRange, deltaMessages, fittingCount, type GossipMessage, type OwnerSummary } from './messages.js'
 import type { OwnerTable } from './owner-table.js'
-import type { Rights } from './rights.js'
+import type { GossipPermissions } from './permissions.js'
 
 /** Above this many owners, bucket hashes (2 KB) are exchanged first and the digest covers only the buckets that differ. */
 export const ownersPerDigest = 500
@@ -24,13 +24,13 @@ export const responseBytes = 256 * 1024
 export interface ComparisonDeps {
   readonly scope: string
   readonly ownerTable: OwnerTable
-  readonly rights: Rights
+  readonly rights: GossipPermissions
   readonly random: Random
 }
 
 type Digest = Extract<GossipMessage, { readonly type: 'digest' }>
 
-export class Comparison {
+export class DigestComparison {
   readonly #deps: ComparisonDeps
 
   constructor(deps: ComparisonDeps) {
@@ -53,7 +53,7 @@ export class Comparison {
   onBuckets(from: string, hashes: Uint8Array): readonly GossipMessage[] {
     const { ownerTable, rights, random } = this.#deps
     if (rights.part === 'author') return []
-    const wrong = differing(hashes, ownerTable.bucketHashes())
+    const wrong = differingBuckets(hashes, ownerTable.bucketHashes())
     if (wrong.length === 0) return []
     // Choose as many buckets as fit one digest, and at least one. Shuffle them so that no bucket starves.
     const sizes = ownerTable.bucketSizes()
@@ -87,20 +87,20 @@ export class Comparison {
   }
 
   /** Requests the rest of a truncated reply. The rest of a listed range is not remembered, so a new comparison finds it. */
-  requestForRest(to: string, range: Range, sent: readonly string[]): GossipMessage {
+  requestForRest(to: string, range: DigestRange, sent: readonly string[]): GossipMessage {
     // A node that sent only its own rows may be an author, and authors ignore bucket hashes.
     if (sent.every((owner) => owner === to)) return this.requestFor(sent)
     return range.of === 'listed' || this.#isCrowded ? this.#buckets() : this.#digest(to, range, 'is-answer')
   }
 
   /** Owners that this reader has and the holder did not list. A reader may name them, but may not send their rows. */
-  #unknownTo(theirs: ReadonlyMap<string, Summary>, range: Range): readonly string[] {
+  #unknownTo(theirs: ReadonlyMap<string, KeyspaceSummary>, range: DigestRange): readonly string[] {
     const { ownerTable } = this.#deps
     const mine = [...ownerTable.inRange(range, theirs)].map(({ owner }) => owner)
     return mine.filter((owner) => owner !== ownerTable.own.owner && !theirs.has(owner)).slice(0, ownersPerDigest)
   }
 
-  #rowsFor(to: string, range: Range, theirs: ReadonlyMap<string, Summary>): readonly GossipMessage[] {
+  #rowsFor(to: string, range: DigestRange, theirs: ReadonlyMap<string, KeyspaceSummary>): readonly GossipMessage[] {
     const { scope, ownerTable, rights, random } = this.#deps
     const deltas: Delta[] = []
     let bytes = 0
@@ -108,7 +108,7 @@ export class Comparison {
     // Shuffle so that two concurrent replies carry different rows.
     for (const keyspace of shuffle(random, [...ownerTable.inRange(range, theirs)])) {
       if (!rights.maySendTo(to, keyspace.owner)) continue
-      let peer = theirs.get(keyspace.owner) ?? nothing
+      let peer = theirs.get(keyspace.owner) ?? emptySummary
       for (;;) {
         const delta = keyspace.deltaFor(peer, chunkBytes)
         if (delta === undefined) break
@@ -136,7 +136,7 @@ export class Comparison {
   }
 
   /** Builds a digest without the owners that the recipient may not know about. */
-  #digest(to: string, range: Range, answer: Digest['answer']): Digest {
+  #digest(to: string, range: DigestRange, answer: Digest['answer']): Digest {
     const { ownerTable, rights } = this.#deps
     const owners = [...ownerTable.summaries(range)].filter(({ owner }) => rights.mayName(to, owner))
     return this.#digestOf(range, answer, owners)
@@ -146,7 +146,7 @@ export class Comparison {
    * If the owners do not fit, lists a random subset and leaves the rest to later comparisons. A listed range implies nothing
    * about the owners it omits.
    */
-  #digestOf(range: Range, answer: Digest['answer'], owners: readonly OwnerSummary[]): Digest {
+  #digestOf(range: DigestRange, answer: Digest['answer'], owners: readonly OwnerSummary[]): Digest {
     const { scope, random } = this.#deps
     if (fittingCount(owners) === owners.length) return { type: 'digest', scope, range, answer, owners }
     const some = shuffle(random, owners)
@@ -154,7 +154,7 @@ export class Comparison {
   }
 }
 
-function isAhead(theirs: Summary, mine: Summary): boolean {
+function isAhead(theirs: KeyspaceSummary, mine: KeyspaceSummary): boolean {
   if (theirs.epoch !== mine.epoch) return theirs.epoch > mine.epoch
   return theirs.max > mine.max || (theirs.gc > mine.gc && theirs.max >= mine.max)
 }

@@ -3,11 +3,11 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
 import type { Reader } from '../../base/wire/decode.js'
+import { defaultSpaceTiming, GossipScope, type GossipTiming, type OutgoingGossip, type OwnerState } from './gossip-scope.js'
 import { decodeGossip, encodeGossip, type GossipMessage, gossipMessageMaxBytes } from './messages.js'
+import type { GossipRole } from './permissions.js'
 import { ResponseBudget } from './response-budget.js'
-import type { Part } from './rights.js'
-import { defaultSpaceTiming, type OwnerState, type Send, Space, type SpaceTiming } from './space.js'
-import { Table } from './table.js'
+import { GossipTable } from './table.js'
 
 export interface GossipOptions {
   /** Own node id. */
@@ -26,7 +26,7 @@ export interface GossipOptions {
   readonly accepts: (scope: string, from: string, owner: string) => boolean
   /** Whether `to` may receive rows of this owner in this scope. Defaults to `accepts`. */
   readonly tells?: (scope: string, to: string, owner: string) => boolean
-  readonly timing?: Partial<SpaceTiming>
+  readonly timing?: Partial<GossipTiming>
 }
 
 export interface GossipCounters {
@@ -49,12 +49,12 @@ export interface GossipCounters {
 
 /** What this process does in one scope. */
 export interface ScopeOptions {
-  readonly part: Part
+  readonly part: GossipRole
 }
 
 interface Scope {
-  readonly space: Space
-  readonly tables: Map<string, Table<never>>
+  readonly space: GossipScope
+  readonly tables: Map<string, GossipTable<never>>
 }
 
 /**
@@ -123,7 +123,7 @@ export class Gossip implements AsyncDisposable {
   join(scope: string, { part }: ScopeOptions): void {
     assert(!this.#scopes.has(scope), 'a scope is joined once')
     const { self, random, accepts, tells, timing } = this.#o
-    const space = new Space({
+    const space = new GossipScope({
       scope,
       self,
       epoch: Math.max(this.#nextEpoch, this.#epoch),
@@ -145,7 +145,7 @@ export class Gossip implements AsyncDisposable {
   }
 
   /** Changes the role of this process in a joined scope. */
-  become(scope: string, part: Part): void {
+  become(scope: string, part: GossipRole): void {
     this.#change(scope, (space) => space.become(part))
   }
 
@@ -217,11 +217,11 @@ export class Gossip implements AsyncDisposable {
   }
 
   /** Returns a table of a joined scope. The same name always gives the same instance. */
-  table<T>(scope: string, name: string, reader: Reader<T>): Table<T> {
+  table<T>(scope: string, name: string, reader: Reader<T>): GossipTable<T> {
     const joined = this.#scopes.get(scope)
     assert(joined !== undefined, 'the scope is joined first')
     const known = joined.tables.get(name)
-    if (known !== undefined) return known as unknown as Table<T>
+    if (known !== undefined) return known as unknown as GossipTable<T>
     const { space, tables } = joined
     const deps = {
       space,
@@ -231,8 +231,8 @@ export class Gossip implements AsyncDisposable {
         this.#unreadable++
       },
     }
-    const table = new Table<T>(name, deps, reader)
-    tables.set(name, table as unknown as Table<never>)
+    const table = new GossipTable<T>(name, deps, reader)
+    tables.set(name, table as unknown as GossipTable<never>)
     return table
   }
 
@@ -268,7 +268,7 @@ export class Gossip implements AsyncDisposable {
     }
   }
 
-  #change(scope: string, change: (space: Space) => void): void {
+  #change(scope: string, change: (space: GossipScope) => void): void {
     const joined = this.#scopes.get(scope)
     if (joined === undefined) return
     change(joined.space)
@@ -315,7 +315,7 @@ export class Gossip implements AsyncDisposable {
   }
 
   /** Returns the total size of the messages, including those that could not be sent. */
-  #send(space: Space, sends: readonly Send[]): number {
+  #send(space: GossipScope, sends: readonly OutgoingGossip[]): number {
     let sentBytes = 0
     // Encode a message once, however many recipients it has.
     const encoded = new Map<GossipMessage, Uint8Array>()

@@ -6,6 +6,6 @@
  * @module
  */
 export { Gossip } from './gossip.js'
+export type { OwnerState } from './gossip-scope.js'
 export { rowMaxBytes } from './messages.js'
-export type { OwnerState } from './space.js'
-export { Table, type TableRow } from './table.js'
+export { GossipTable, type TableRow } from './table.js'

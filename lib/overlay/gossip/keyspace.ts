@@ -1,8 +1,8 @@
 import { assert } from '../../base/assert.js'
-import { type Hash, summaryHash } from './buckets.js'
+import { type Hash64, summaryHash } from './buckets.js'
 
 /** How much of one owner's history a node has received. */
-export interface Summary {
+export interface KeyspaceSummary {
   /** The start number of the owner's process. A later epoch replaces all rows of an earlier epoch. */
   readonly epoch: number
   /** Tombstones up to this version are forgotten. */
@@ -12,9 +12,9 @@ export interface Summary {
 }
 
 /** The summary of an unknown owner. */
-export const nothing: Summary = { epoch: 0, gc: 0, max: 0 }
+export const emptySummary: KeyspaceSummary = { epoch: 0, gc: 0, max: 0 }
 
-export interface Row {
+export interface GossipRow {
   readonly table: string
   readonly key: string
   readonly version: number
@@ -33,7 +33,7 @@ export interface Delta {
   readonly max: number
   /** The receiver missed tombstones that have been purged. It must delete every row that is not resent up to `max`. */
   readonly reset: boolean
-  readonly rows: readonly Row[]
+  readonly rows: readonly GossipRow[]
 }
 
 export interface RowChange {
@@ -45,10 +45,10 @@ export interface RowChange {
 }
 
 /** The result of applying a delta. `gap` means that earlier rows are missing locally. */
-export type Applied = 'news' | 'known' | 'old' | 'gap'
+export type DeltaResult = 'news' | 'known' | 'old' | 'gap'
 
 /** The approximate encoded size of a row. */
-export function rowBytes({ table, key, value }: Row): number {
+export function rowBytes({ table, key, value }: GossipRow): number {
   return table.length + key.length + (value?.length ?? 0) + 16
 }
 
@@ -73,14 +73,14 @@ export class Keyspace {
   #epoch: number
   #gc = 0
   #max = 0
-  #rows = new Map<string, Row>()
+  #rows = new Map<string, GossipRow>()
   /** The tombstones among `#rows`, in version order. */
-  readonly #tombstones = new Map<string, Row>()
+  readonly #tombstones = new Map<string, GossipRow>()
   /** All rows in version order. Reads skip superseded entries. */
-  #log: Row[] = []
+  #log: GossipRow[] = []
   #bytes = 0
   /** During a reset, the live rows that are not confirmed yet. They stay visible so that watchers see no flicker. */
-  #doubtful: Map<string, Row> | undefined
+  #doubtful: Map<string, GossipRow> | undefined
   #doubtfulBytes = 0
   /** The reset is over when this version is reached. */
   #unconfirmedUntil = 0
@@ -88,7 +88,7 @@ export class Keyspace {
   readonly #deletedAtMs = new Map<string, number>()
   #purgedMs = Number.NEGATIVE_INFINITY
   /** The cached hash and the summary from which it was computed. */
-  #hashed: { readonly at: Summary; readonly hash: Hash } | undefined
+  #hashed: { readonly at: KeyspaceSummary; readonly hash: Hash64 } | undefined
   readonly #changed: (change: RowChange) => void
 
   /** @param changed called synchronously for every visible change */
@@ -113,13 +113,13 @@ export class Keyspace {
     return this.#rows.size + (this.#doubtful?.size ?? 0)
   }
 
-  get summary(): Summary {
+  get summary(): KeyspaceSummary {
     return { epoch: this.#epoch, gc: this.#gc, max: this.#max }
   }
 
   /** The hash of the current summary. */
-  get hash(): Hash {
-    const { epoch, gc, max } = this.#hashed?.at ?? nothing
+  get hash(): Hash64 {
+    const { epoch, gc, max } = this.#hashed?.at ?? emptySummary
     if (this.#hashed === undefined || epoch !== this.#epoch || gc !== this.#gc || max !== this.#max)
       this.#hashed = { at: this.summary, hash: summaryHash(this.owner, this.summary) }
     return this.#hashed.hash
@@ -135,7 +135,7 @@ export class Keyspace {
   }
 
   /** Live rows. */
-  *rows(): Generator<Row, void> {
+  *rows(): Generator<GossipRow, void> {
     for (const row of this.#rows.values()) if (row.value !== undefined) yield row
     if (this.#doubtful !== undefined) yield* this.#doubtful.values()
   }
@@ -182,7 +182,7 @@ export class Keyspace {
   }
 
   /** The rows that a node at `peer` lacks, limited as in `deltaSince`. Undefined if there is nothing to send. */
-  deltaFor(peer: Summary, budgetBytes: number): Delta | undefined {
+  deltaFor(peer: KeyspaceSummary, budgetBytes: number): Delta | undefined {
     if (!this.isComplete) return undefined
     const isSameEpoch = peer.epoch === this.#epoch
     // A peer that is ahead but has purged less receives our purge version once we have caught up.
@@ -197,11 +197,11 @@ export class Keyspace {
 
   /** The rows after version `from`: about `budgetBytes` at most, but at least one row. */
   deltaSince(from: number, budgetBytes: number): Delta {
-    const rows: Row[] = []
+    const rows: GossipRow[] = []
     let bytes = 0
     let to = this.#max
     for (let at = this.#firstAfter(from); at < this.#log.length; at++) {
-      const row = this.#log[at] as Row
+      const row = this.#log[at] as GossipRow
       if (this.#rows.get(nameOf(row.table, row.key)) !== row) continue
       const size = rowBytes(row)
       if (rows.length > 0 && bytes + size > budgetBytes) {
@@ -224,7 +224,7 @@ export class Keyspace {
   }
 
   /** Applies a delta from the owner or from another holder. */
-  apply(delta: Delta): Applied {
+  apply(delta: Delta): DeltaResult {
     if (delta.epoch < this.#epoch) return 'old'
     // The sender missed deletions that we have purged, and would resurrect those rows.
     if (delta.epoch === this.#epoch && delta.max < this.#gc) return 'old'
@@ -263,7 +263,7 @@ export class Keyspace {
     return this.#max > 0 && this.#max < gc && this.#gc < gc
   }
 
-  #put(row: Row): void {
+  #put(row: GossipRow): void {
     const name = nameOf(row.table, row.key)
     const prev = this.#visible(name)?.value
     this.#insert(row)
@@ -272,7 +272,7 @@ export class Keyspace {
     this.#notify(row, prev, row.value)
   }
 
-  #insert(row: Row): void {
+  #insert(row: GossipRow): void {
     const name = nameOf(row.table, row.key)
     const before = this.#rows.get(name)
     this.#bytes += rowBytes(row) - (before === undefined ? 0 : rowBytes(before))
@@ -300,7 +300,7 @@ export class Keyspace {
     let high = this.#log.length
     while (low < high) {
       const middle = (low + high) >>> 1
-      if ((this.#log[middle] as Row).version <= version) low = middle + 1
+      if ((this.#log[middle] as GossipRow).version <= version) low = middle + 1
       else high = middle
     }
     return low
@@ -359,17 +359,17 @@ export class Keyspace {
   }
 
   #sweep(): void {
-    const gone = this.#doubtful ?? new Map<string, Row>()
+    const gone = this.#doubtful ?? new Map<string, GossipRow>()
     this.#doubtful = undefined
     this.#doubtfulBytes = 0
     for (const row of gone.values()) this.#notify(row, row.value, undefined)
   }
 
-  #visible(name: string): Row | undefined {
+  #visible(name: string): GossipRow | undefined {
     return this.#rows.get(name) ?? this.#doubtful?.get(name)
   }
 
-  #notify({ table, key }: Row, prev: Uint8Array | undefined, next: Uint8Array | undefined): void {
+  #notify({ table, key }: GossipRow, prev: Uint8Array | undefined, next: Uint8Array | undefined): void {
     if (prev === undefined && next === undefined) return
     this.#changed({ owner: this.owner, table, key, prev, next })
   }

@@ -15,7 +15,7 @@ import {
 } from '../../base/wire/decode.js'
 import { decode, encode } from '../../base/wire/index.js'
 import { bucketCount, hashBytes } from './buckets.js'
-import { type Delta, deltaBytes, type Row, type Summary } from './keyspace.js'
+import { type Delta, deltaBytes, type GossipRow, type KeyspaceSummary } from './keyspace.js'
 
 /** The largest encoded message, which is the limit of a link's gossip channel. */
 export const gossipMessageMaxBytes = 64 * 1024
@@ -32,12 +32,12 @@ const headBytes = 2 * 1024
 const summaryHeadBytes = 32
 
 /** Which owners a digest speaks about: all the sender knows, those listed, or those in some buckets. */
-export type Range =
+export type DigestRange =
   | { readonly of: 'all' }
   | { readonly of: 'listed' }
   | { readonly of: 'buckets'; readonly buckets: readonly number[] }
 
-export interface OwnerSummary extends Summary {
+export interface OwnerSummary extends KeyspaceSummary {
   readonly owner: string
 }
 
@@ -48,7 +48,7 @@ export type GossipMessage =
   | {
       readonly type: 'digest'
       readonly scope: string
-      readonly range: Range
+      readonly range: DigestRange
       readonly answer: 'wants-answer' | 'is-answer'
       readonly owners: readonly OwnerSummary[]
     }
@@ -60,7 +60,7 @@ export type GossipMessage =
       readonly scope: string
       readonly deltas: readonly Delta[]
       readonly push: boolean
-      readonly more?: Range
+      readonly more?: DigestRange
     }
 
 /** How many of these owners, from the first, one digest holds. */
@@ -77,7 +77,7 @@ export function fittingCount(owners: readonly OwnerSummary[]): number {
 export function deltaMessages(
   scope: string,
   deltas: readonly Delta[],
-  { push, more }: { readonly push: boolean; readonly more?: Range },
+  { push, more }: { readonly push: boolean; readonly more?: DigestRange },
 ): readonly GossipMessage[] {
   const parcels: Delta[][] = []
   let bytes = 0
@@ -122,7 +122,7 @@ const name = transform(string, (text, path) => {
   throw badMessage(path, 'at most 256 printable ASCII characters', text)
 })
 
-const row: Reader<Row> = (value, path) => {
+const row: Reader<GossipRow> = (value, path) => {
   const parts: readonly unknown[] = Array.isArray(value) ? value : []
   if (parts.length !== 4) throw badMessage(path, 'table, key, version and value', value)
   const [table, key, version, content] = parts
@@ -192,7 +192,7 @@ const range = tagged('of', {
   all: object({}),
   listed: object({}),
   buckets: object({ buckets: bucketNumbers }),
-}) as Reader<Range>
+}) as Reader<DigestRange>
 
 const answer: Reader<'wants-answer' | 'is-answer'> = (value, path) => {
   if (value === 'wants-answer' || value === 'is-answer') return value

@@ -1,10 +1,10 @@
 /** The owners of one scope as one process sees them: stored, hidden or refused. Pure. */
 import { bucketCount, bucketHashes, bucketOf, fingerprintOf } from './buckets.js'
-import { Keyspace, nothing, type RowChange, type Summary } from './keyspace.js'
-import type { OwnerSummary, Range } from './messages.js'
+import { emptySummary, Keyspace, type KeyspaceSummary, type RowChange } from './keyspace.js'
+import type { DigestRange, OwnerSummary } from './messages.js'
 
 /** The refused epoch of an owner that is banned permanently. */
-export const never = Number.MAX_SAFE_INTEGER
+export const bannedEpoch = Number.MAX_SAFE_INTEGER
 
 export class OwnerTable {
   /** The rows this process writes. */
@@ -91,7 +91,7 @@ export class OwnerTable {
   /** Forgets an owner, and refuses it up to this epoch. */
   drop(owner: string, rejectedEpoch: number): void {
     this.forget(owner)
-    if (rejectedEpoch === never) {
+    if (rejectedEpoch === bannedEpoch) {
       this.#banned.add(owner)
       this.#gone.delete(owner)
     } else this.#gone.set(owner, Math.max(rejectedEpoch, this.#gone.get(owner) ?? 0))
@@ -114,7 +114,7 @@ export class OwnerTable {
 
   /** The last epoch of this owner that is refused. */
   rejectedEpoch(owner: string): number | undefined {
-    return this.#banned.has(owner) ? never : this.#gone.get(owner)
+    return this.#banned.has(owner) ? bannedEpoch : this.#gone.get(owner)
   }
 
   /** Accepts the owner's updates again, unless the owner is banned. */
@@ -123,14 +123,14 @@ export class OwnerTable {
   }
 
   /** The summary to report for an owner. Refused owners get the highest version, so that no peer resends their rows. */
-  standOf(owner: string): Summary {
+  standOf(owner: string): KeyspaceSummary {
     const epoch = this.rejectedEpoch(owner)
-    if (epoch !== undefined) return { epoch, gc: never, max: never }
-    return this.#owners.get(owner)?.summary ?? nothing
+    if (epoch !== undefined) return { epoch, gc: bannedEpoch, max: bannedEpoch }
+    return this.#owners.get(owner)?.summary ?? emptySummary
   }
 
   /** The keyspaces in a range, the local keyspace first. A listed range follows the order of `listed` instead. */
-  *inRange(range: Range, listed: ReadonlyMap<string, Summary>): Generator<Keyspace, void> {
+  *inRange(range: DigestRange, listed: ReadonlyMap<string, KeyspaceSummary>): Generator<Keyspace, void> {
     if (range.of !== 'listed') {
       const isInRange = membership(range)
       for (const [owner, keyspace] of this.#owners) if (isInRange(owner)) yield keyspace
@@ -143,8 +143,8 @@ export class OwnerTable {
   }
 
   /** The local summaries for a range. A listed range yields only this node's own summary. */
-  *summaries(range: Range): Generator<OwnerSummary, void> {
-    for (const { owner, summary } of this.inRange(range, new Map([[this.own.owner, nothing]]))) yield { owner, ...summary }
+  *summaries(range: DigestRange): Generator<OwnerSummary, void> {
+    for (const { owner, summary } of this.inRange(range, new Map([[this.own.owner, emptySummary]]))) yield { owner, ...summary }
     if (range.of === 'listed') return
     const isInRange = membership(range)
     for (const owner of this.#gone.keys()) if (isInRange(owner)) yield { owner, ...this.standOf(owner) }
@@ -181,7 +181,7 @@ export class OwnerTable {
 }
 
 /** Returns a membership test for an `all` or `buckets` range. */
-function membership(range: Range): (owner: string) => boolean {
+function membership(range: DigestRange): (owner: string) => boolean {
   const buckets = new Set(range.of === 'buckets' ? range.buckets : [])
   return (owner) => range.of === 'all' || buckets.has(bucketOf(owner))
 }

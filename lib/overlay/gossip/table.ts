@@ -2,9 +2,9 @@ import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { isSkeinError } from '../../base/errors.js'
 import type { Reader } from '../../base/wire/decode.js'
 import { decode, encode, read } from '../../base/wire/index.js'
+import type { GossipScope } from './gossip-scope.js'
 import type { RowChange } from './keyspace.js'
 import { rowMaxBytes } from './messages.js'
-import type { Space } from './space.js'
 
 export interface TableRow<T> {
   /** Node id of the only writer. */
@@ -22,7 +22,7 @@ export interface TableChange<T> {
 }
 
 export interface TableDeps {
-  readonly space: Space
+  readonly space: GossipScope
   nowMs(): number
   /** Called after a local write, to notify peers and watchers. */
   written(): void
@@ -61,7 +61,7 @@ class Pending {
 }
 
 /** A named table of one scope. A node reads the rows of all owners and writes only its own. */
-export class Table<T> {
+export class GossipTable<T> {
   readonly name: string
   readonly #deps: TableDeps
   readonly #reader: Reader<T>

@@ -3,9 +3,9 @@ import { pick } from '../../base/random.js'
 import { TokenBucket } from '../../base/token-bucket.js'
 import { compareRecords, isHere, type MemberRecord, type MemberVersion } from './member.js'
 import { bucketCount, bucketOf, finestCount, foldBuckets, isBucketing } from './member-table.js'
-import { type Brief, briefOf } from './messages.js'
+import { briefOf, type MemberSummary } from './messages.js'
 import { briefBytes, headerBytes } from './record-bytes.js'
-import type { Local } from './shared-state.js'
+import type { SwimState } from './shared-state.js'
 import { SyncBudget } from './sync-budget.js'
 
 /** Delay before acting on a digest mismatch, which updates in flight may repair. */
@@ -41,9 +41,9 @@ const remindMs = 60_000
  * Anti-entropy, independent of rumours. Every ping carries a digest of the member table, so a difference shows within a round.
  * One side sends bucket hashes, the other replies with briefs of the differing buckets, and the newer records are exchanged.
  */
-export class Sync {
-  readonly #local: Local
-  readonly #settleOpposite: (death: Brief) => boolean
+export class AntiEntropy {
+  readonly #local: SwimState
+  readonly #settleOpposite: (death: MemberSummary) => boolean
   #requestedMs = Number.NEGATIVE_INFINITY
   #isWaiting = false
   /** Until when incoming updates may postpone a sync. Undefined while the digests match. */
@@ -62,7 +62,7 @@ export class Sync {
   readonly #requested = new Map<NodeId, { atMs: number; owed: number }>()
 
   /** @param settleOpposite handles a member that is dead in one table and alive in the other. Returns false to sync as usual. */
-  constructor(local: Local, settleOpposite: (death: Brief) => boolean) {
+  constructor(local: SwimState, settleOpposite: (death: MemberSummary) => boolean) {
     this.#local = local
     this.#settleOpposite = settleOpposite
   }
@@ -142,12 +142,12 @@ export class Sync {
   }
 
   /** Handles the peer's briefs of the differing buckets: pulls its newer records and sends ours. */
-  onBriefs(from: NodeId, count: number, buckets: readonly number[], briefs: readonly (Brief | MemberRecord)[]): void {
+  onBriefs(from: NodeId, count: number, buckets: readonly number[], briefs: readonly (MemberSummary | MemberRecord)[]): void {
     if (!isBucketing(count, finestCount) || !this.#takesFrom(from, buckets.length / count)) return
     const { table } = this.#local
     const [wanted, offered]: [NodeId[], MemberRecord[]] = [[], []]
     let known = 0
-    let byId: ReadonlyMap<NodeId, Brief | MemberRecord> | undefined
+    let byId: ReadonlyMap<NodeId, MemberSummary | MemberRecord> | undefined
     // Lookups dominate the cost of a large sync. Try the same position first, since both tables mostly have the same order.
     for (const [at, record] of table.inBuckets(buckets, count).entries()) {
       let remote = briefs[at]
@@ -191,7 +191,7 @@ export class Sync {
   }
 
   /** While a partition heals, a dead-or-alive conflict is settled by probing the member concerned. */
-  #leavesToAccused(death: Brief, other: Brief): boolean {
+  #leavesToAccused(death: MemberSummary, other: MemberSummary): boolean {
     return death.state === 'dead' && other.state === 'alive' && death.epoch === other.epoch && this.#settleOpposite(death)
   }
 

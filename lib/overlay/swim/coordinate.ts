@@ -10,7 +10,7 @@ export interface Coordinate {
   readonly error: number
 }
 
-export const origin: Coordinate = Object.freeze({
+export const originCoordinate: Coordinate = Object.freeze({
   position: Object.freeze(new Array<number>(dimensions).fill(0)),
   heightMs: 0.01,
   error: 1.5,
@@ -30,7 +30,7 @@ export function roundTripMs(one: Coordinate, other: Coordinate): number {
 }
 
 /** Our new coordinate after measuring a round trip to a member at `other`. */
-export function moved(own: Coordinate, other: Coordinate, measuredMs: number, random: Random): Coordinate {
+export function updateCoordinate(own: Coordinate, other: Coordinate, measuredMs: number, random: Random): Coordinate {
   const rttMs = Math.max(0.01, measuredMs)
   const expectedMs = roundTripMs(own, other)
   const wrong = Math.abs(expectedMs - rttMs) / rttMs

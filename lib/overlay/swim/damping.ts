@@ -13,7 +13,7 @@ const membersMax = 4096
  * degraded, so that it gets no new work.
  * @see ringpop's damping, after BGP route flap damping (RFC 2439)
  */
-export class Damper {
+export class FlapDamper {
   /**
    * Each penalty is stored as log2 of its value at time 0, which decay does not change. One number per member saves memory when a
    * partition penalises thousands.

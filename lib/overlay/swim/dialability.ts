@@ -1,19 +1,19 @@
 import type { NodeId } from '../../base/ids.js'
 import { addressOf } from './member.js'
-import type { Local } from './shared-state.js'
+import type { SwimState } from './shared-state.js'
 
 /**
  * Tracks which members accept connections. Only for those members does a refused connection indicate a dead process. A peer
  * behind NAT or a firewall may always refuse, so each linked member's address is tested once while the link is up.
  */
 export class Dialability {
-  readonly #local: Local
+  readonly #local: SwimState
   /** The address at which each member accepted a connection. */
   readonly #takes = new Map<NodeId, string>()
   /** The address tested during each member's current link. */
   readonly #tried = new Map<NodeId, string>()
 
-  constructor(local: Local) {
+  constructor(local: SwimState) {
     this.#local = local
   }
 

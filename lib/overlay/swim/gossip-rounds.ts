@@ -1,11 +1,11 @@
 import type { NodeId } from '../../base/ids.js'
 import { TokenBucket } from '../../base/token-bucket.js'
-import type { Introductions } from './introductions.js'
+import type { JoinAnnouncer } from './join-announcer.js'
 import { isAlive, type MemberRecord } from './member.js'
 import type { MemberTable } from './member-table.js'
 import type { SwimMessage } from './messages.js'
 import type { ResolvedSwimOptions } from './options.js'
-import type { Pace, Rumours } from './rumours.js'
+import type { Rumours, RumourUrgency } from './rumours.js'
 import type { Timer, Timers } from './timers.js'
 
 /** What rounds need of the core's shared state. */
@@ -14,7 +14,7 @@ interface Gossiper {
   readonly options: ResolvedSwimOptions
   readonly table: MemberTable
   readonly rumours: Rumours
-  readonly introductions: Introductions
+  readonly introductions: JoinAnnouncer
   readonly timers: Timers
   readonly nowMs: number
   after(delayMs: number, callback: () => void): Timer
@@ -45,7 +45,7 @@ export class GossipRounds {
   }
 
   /** Schedules a round for a new rumour. */
-  hasten(pace: Pace): void {
+  hasten(pace: RumourUrgency): void {
     // Small groups need no round for calm rumours. Seeds introduce newcomers, members reach decisions themselves, and pings carry
     // both.
     if (pace === 'calm' && this.#local.introductions.reachAll) return

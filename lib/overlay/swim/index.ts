@@ -6,13 +6,20 @@
  * @module
  */
 export { roundTripMs } from './coordinate.js'
-export { type Accusation, type MemberRecord, metaBytesMax, type Profile, revised, type Share } from './member.js'
+export {
+  type Accusation,
+  type MemberProfile,
+  type MemberRecord,
+  metaBytesMax,
+  type RecordInterner,
+  reviseMember,
+} from './member.js'
 export { Roster } from './member-table.js'
-export type { Effect, Lane, Packet, PeerEvidence, SwimEvent, SwimMessage } from './messages.js'
+export type { PeerEvidence, SwimEffect, SwimEvent, SwimLane, SwimMessage, SwimPacket } from './messages.js'
 export { type ResolvedSwimOptions, resolveSwimOptions, type SwimOptions, suspicionBounds, transmissionsOf } from './options.js'
 export { packetBytes } from './record-bytes.js'
 export { type MemberSnapshot, readSnapshot, rosterOf, type SavedMember } from './snapshot.js'
 export { decodePacket, encodePacket } from './swim-codec.js'
 export { type MemberView, SwimCore } from './swim-core.js'
 export { type SwimDatagrams, SwimRunner, type SwimRunnerOptions } from './swim-runner.js'
-export { type Triage, tcpTriage } from './tcp-triage.js'
+export { type TcpTriage, tcpTriage } from './tcp-triage.js'

@@ -1,31 +1,31 @@
 import { mixBits } from '../../base/hash.js'
 import type { NodeId } from '../../base/ids.js'
-import type { Lanes } from './options.js'
+import type { SupportedLanes } from './options.js'
 
 /** A member's state. Within one incarnation, a state later in this list overrides an earlier state. */
 export type MemberState = 'alive' | 'suspect' | 'dead' | 'left'
 
 /** What an accuser observed: no response, an accepted connection to an unresponsive process, or a refused connection. */
-export type Seen = 'silent' | 'accepting' | 'refused'
+export type FailureEvidence = 'silent' | 'accepting' | 'refused'
 
 /** One member's testimony against another. */
 export interface Accusation {
   readonly by: NodeId
-  readonly saw: Seen
+  readonly saw: FailureEvidence
 }
 
 /** The data that a member publishes about itself. */
-export interface Profile {
+export interface MemberProfile {
   /** The incarnation in which the profile was published. The higher version wins. */
   readonly version: number
   /** `host:port` for both lanes, or '' for a member that only dials out. */
   readonly address: string
-  readonly lanes: Lanes
+  readonly lanes: SupportedLanes
   /** Up to 512 bytes that mean something above this layer. */
   readonly meta: Uint8Array
 }
 
-export type ProfileChange = Partial<Pick<Profile, 'meta' | 'address' | 'lanes'>>
+export type ProfileChange = Partial<Pick<MemberProfile, 'meta' | 'address' | 'lanes'>>
 
 export const metaBytesMax = 512
 /** Accusations per record: the first, the three confirmations that give the shortest suspicion, and one spare. */
@@ -46,16 +46,16 @@ export interface MemberRecord {
   /** The profile version of this incarnation. A member that holds an older profile pulls the new one. */
   readonly profileVersion: number
   /** Omitted from a rumour when the recipients should already have the profile. */
-  readonly profile: Profile | undefined
+  readonly profile: MemberProfile | undefined
   /** The accusations against the member, sorted. Empty in the states `alive` and `left`. */
   readonly accusations: readonly Accusation[]
 }
 
 /** Interns a record, so that thousands of tables in one process share equal records. May return its argument. */
-export type Share = (record: MemberRecord) => MemberRecord
+export type RecordInterner = (record: MemberRecord) => MemberRecord
 
 const ranks: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 }
-const weights: Readonly<Record<Seen, number>> = { silent: 0, accepting: 1, refused: 2 }
+const weights: Readonly<Record<FailureEvidence, number>> = { silent: 0, accepting: 1, refused: 2 }
 
 /** What orders records of one member. */
 export type MemberVersion = Pick<MemberRecord, 'epoch' | 'incarnation' | 'state'>
@@ -69,7 +69,7 @@ export function compareRecords(one: MemberVersion, other: MemberVersion): number
  * Copies a record with changes. Naming every field gives all records the same object shape. Reading records dominates the cost of
  * a large group, and is a tenth cheaper this way than with spread copies.
  */
-export function revised(record: MemberRecord, change: Partial<MemberRecord>): MemberRecord {
+export function reviseMember(record: MemberRecord, change: Partial<MemberRecord>): MemberRecord {
   const { epoch, incarnation, state, profileVersion, accusations } = change
   return {
     id: record.id,
@@ -84,7 +84,7 @@ export function revised(record: MemberRecord, change: Partial<MemberRecord>): Me
 
 /** The record without its profile, for recipients that already have the profile. */
 export function inShort(record: MemberRecord): MemberRecord {
-  return record.profile === undefined ? record : revised(record, { profile: undefined })
+  return record.profile === undefined ? record : reviseMember(record, { profile: undefined })
 }
 
 /** The member's address, or undefined if the address is unknown or the member only dials out. */
@@ -110,7 +110,7 @@ export function isDegraded({ state, accusations }: MemberRecord): boolean {
 }
 
 /** Whether an accuser is credible. */
-export type Belief = (accuser: NodeId) => boolean
+export type CredibilityCheck = (accuser: NodeId) => boolean
 
 /**
  * Merges two lists, keeping each accuser's strongest accusation and at most `accusationsMax` in total. Credible accusers have
@@ -120,7 +120,7 @@ export type Belief = (accuser: NodeId) => boolean
 export function mergeAccusations(
   current: readonly Accusation[],
   more: readonly Accusation[],
-  isCredible: Belief = everyone,
+  isCredible: CredibilityCheck = everyone,
 ): readonly Accusation[] {
   // Fast path: the same accusations arrive many times.
   if (more === current || more.every((each) => addsNothing(each, current, isCredible))) return current
@@ -137,9 +137,9 @@ export function mergeAccusations(
   return retained.every((each, at) => each === current[at]) ? current : retained
 }
 
-const everyone: Belief = () => true
+const everyone: CredibilityCheck = () => true
 
-function addsNothing(each: Accusation, current: readonly Accusation[], isCredible: Belief): boolean {
+function addsNothing(each: Accusation, current: readonly Accusation[], isCredible: CredibilityCheck): boolean {
   if (current.some(({ by, saw }) => by === each.by && weights[saw] >= weights[each.saw])) return true
   const last = current[accusationsMax - 1]
   if (last === undefined || compareAccusations(each, last) < 0) return false

@@ -1,13 +1,13 @@
 import type { NodeId } from '../../base/ids.js'
 import type { Coordinate } from './coordinate.js'
-import type { MemberRecord, Seen } from './member.js'
-import type { Lanes } from './options.js'
+import type { FailureEvidence, MemberRecord } from './member.js'
+import type { SupportedLanes } from './options.js'
 
 /** How a packet travels. Datagrams may be lost or reordered. A link is reliable and ordered while it lasts. */
-export type Lane = 'datagram' | 'link'
+export type SwimLane = 'datagram' | 'link'
 
 /** One message with its sender and recipient. Rumours fill the remaining space. */
-export interface Packet {
+export interface SwimPacket {
   /** Lets a process at a reused address discard packets meant for its predecessor. */
   readonly to: NodeId
   readonly from: NodeId
@@ -36,7 +36,7 @@ export type SwimMessage =
       readonly type: 'briefs'
       readonly count: number
       readonly buckets: readonly number[]
-      readonly briefs: readonly (Brief | MemberRecord)[]
+      readonly briefs: readonly (MemberSummary | MemberRecord)[]
     }
   /** Requests the full records of these members. */
   | { readonly type: 'pull'; readonly ids: readonly NodeId[] }
@@ -44,9 +44,9 @@ export type SwimMessage =
   | { readonly type: 'share' }
 
 /** A record without accusations and profile. `profileVersion` is the version stored, which may lag the version announced. */
-export type Brief = Pick<MemberRecord, 'id' | 'epoch' | 'incarnation' | 'state' | 'profileVersion'>
+export type MemberSummary = Pick<MemberRecord, 'id' | 'epoch' | 'incarnation' | 'state' | 'profileVersion'>
 
-export function briefOf(brief: Brief | MemberRecord): Brief {
+export function briefOf(brief: MemberSummary | MemberRecord): MemberSummary {
   if (!('profile' in brief)) return brief
   const profileVersion = brief.profile?.version ?? 0
   return profileVersion === brief.profileVersion ? brief : { ...brief, profileVersion }
@@ -60,7 +60,7 @@ export function briefOf(brief: Brief | MemberRecord): Brief {
  * - `silent`: a dial timed out.
  * - `local`: our own network failed, which proves nothing about the peer.
  */
-export type PeerEvidence = 'linked' | 'closed' | 'reset' | 'expired' | Seen | 'local'
+export type PeerEvidence = 'linked' | 'closed' | 'reset' | 'expired' | FailureEvidence | 'local'
 
 /** Signals that a member changed. `members()` has the authoritative state. */
 export interface SwimEvent {
@@ -68,8 +68,8 @@ export interface SwimEvent {
   readonly member: MemberRecord
 }
 
-export type Effect =
-  | { readonly type: 'send'; readonly lane: Lane; readonly address: string; readonly packet: Packet }
+export type SwimEffect =
+  | { readonly type: 'send'; readonly lane: SwimLane; readonly address: string; readonly packet: SwimPacket }
   /** Try to connect, give `evidence` of how it went: `refused`, `accepting`, `silent` or `local`. */
   | { readonly type: 'triage'; readonly peer: NodeId; readonly address: string; readonly timeoutMs: number }
   /** The complete set of peers to which membership needs links. */
@@ -78,6 +78,6 @@ export type Effect =
   | { readonly type: 'connect'; readonly peer: NodeId; readonly address: string }
   | { readonly type: 'event'; readonly event: SwimEvent }
   /** Our datagrams turned out to be blocked (`stream`) or to work again. The change is gossiped to all members. */
-  | { readonly type: 'lanes'; readonly lanes: Lanes }
+  | { readonly type: 'lanes'; readonly lanes: SupportedLanes }
   /** A peer reported a later epoch of this member, and we moved above it. Another process may be using our id. */
   | { readonly type: 'outbid'; readonly epoch: number }

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/ids.js'
 import { addressOf, type MemberRecord } from './member.js'
-import type { Local } from './shared-state.js'
+import type { SwimState } from './shared-state.js'
 
 /**
  * Neighbours are announced after this long without a join. Introductions come once a second, and hosts start members in waves.
@@ -21,7 +21,7 @@ const othersMs = 10_000
  * nearly every neighbour and a link costs two handshakes.
  */
 export class Neighbours {
-  readonly #local: Local
+  readonly #local: SwimState
   /** The announced neighbours and their addresses, in ring order. */
   #announced: ReadonlyMap<NodeId, string | undefined> = new Map()
   /** The current message added a member. */
@@ -32,7 +32,7 @@ export class Neighbours {
   /** The number of successors to announce at present. */
   #count: number
 
-  constructor(local: Local) {
+  constructor(local: SwimState) {
     this.#local = local
     this.#count = local.options.observers
   }

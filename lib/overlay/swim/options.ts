@@ -33,11 +33,11 @@ export interface SwimOptions {
   /** How long dead and left members are remembered, so that a late rumour cannot bring them back. Default 24 hours. */
   readonly tombstoneMs?: number
   /** With `stream`, all packets use links instead of datagrams and only neighbours are probed. Default `both`. */
-  readonly lanes?: Lanes
+  readonly lanes?: SupportedLanes
 }
 
 /** What a member can be reached by. */
-export type Lanes = 'both' | 'stream'
+export type SupportedLanes = 'both' | 'stream'
 
 export type ResolvedSwimOptions = Required<SwimOptions>
 

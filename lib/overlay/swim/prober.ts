@@ -1,12 +1,12 @@
 import type { NodeId } from '../../base/ids.js'
 import { pick, shuffle } from '../../base/random.js'
-import { type Coordinate, moved, origin } from './coordinate.js'
-import { inShort, isAlive, isDegraded, isHere, type MemberRecord, type Seen } from './member.js'
-import type { Lane, PeerEvidence } from './messages.js'
-import type { Lanes } from './options.js'
+import { type Coordinate, originCoordinate, updateCoordinate } from './coordinate.js'
+import { type FailureEvidence, inShort, isAlive, isDegraded, isHere, type MemberRecord } from './member.js'
+import type { PeerEvidence, SwimLane } from './messages.js'
+import type { SupportedLanes } from './options.js'
 import { ProbeOrder } from './probe-order.js'
-import { RoundTrips } from './round-trips.js'
-import type { Local } from './shared-state.js'
+import { PingRoundTrips } from './round-trips.js'
+import type { SwimState } from './shared-state.js'
 import type { Timer } from './timers.js'
 
 /** After this many consecutive pings that succeeded only by link or relay, datagrams to the member are distrusted. */
@@ -40,12 +40,12 @@ interface Probe {
   relays: number
   isDialled: boolean
   /** What trying to connect showed. */
-  triage: Seen | 'local' | undefined
+  triage: FailureEvidence | 'local' | undefined
   readonly timers: Timer[]
 }
 
 /** When a probe tries to connect as well. */
-export type Dial = 'at once' | 'unheard'
+export type ProbeDialMode = 'at once' | 'unheard'
 
 /** A ping sent for someone else. */
 interface Errand {
@@ -67,11 +67,11 @@ interface Misses {
  * @see SWIM §3.1, and Lifeguard §IV-A for nacks. Requests carry the deadline so that nacks arrive in time.
  */
 export class Prober {
-  readonly #local: Local
-  readonly #onResult: (id: NodeId, saw: Seen) => void
-  readonly #lanesChanged: (lanes: Lanes) => void
+  readonly #local: SwimState
+  readonly #onResult: (id: NodeId, saw: FailureEvidence) => void
+  readonly #lanesChanged: (lanes: SupportedLanes) => void
   readonly #order: ProbeOrder
-  readonly #trips = new RoundTrips()
+  readonly #trips = new PingRoundTrips()
   readonly #probes = new Map<number, Probe>()
   readonly #probed = new Map<NodeId, Probe>()
   readonly #errands = new Map<number, Errand>()
@@ -87,9 +87,13 @@ export class Prober {
   #isRingsTurn = false
   #triedMs = Number.NEGATIVE_INFINITY
   #seq: number
-  coordinate: Coordinate = origin
+  coordinate: Coordinate = originCoordinate
 
-  constructor(local: Local, onResult: (id: NodeId, saw: Seen) => void, lanesChanged: (lanes: Lanes) => void) {
+  constructor(
+    local: SwimState,
+    onResult: (id: NodeId, saw: FailureEvidence) => void,
+    lanesChanged: (lanes: SupportedLanes) => void,
+  ) {
     this.#local = local
     this.#onResult = onResult
     this.#lanesChanged = lanesChanged
@@ -121,7 +125,7 @@ export class Prober {
   }
 
   /** Probes a member unless a probe is already open. A probe dials at most once: immediately, or after the ping times out. */
-  check(id: NodeId, dial: Dial = 'unheard'): void {
+  check(id: NodeId, dial: ProbeDialMode = 'unheard'): void {
     const member = this.#local.table.get(id)
     if (member === undefined || member.id === this.#local.id) return
     const probe = this.#probed.get(id) ?? this.#probe(member)
@@ -157,7 +161,7 @@ export class Prober {
       for (const id of known.keys()) if (this.#local.table.get(id) === undefined) known.delete(id)
   }
 
-  onPing(from: NodeId, seq: number, lane: Lane): void {
+  onPing(from: NodeId, seq: number, lane: SwimLane): void {
     const { table } = this.#local
     const requester = table.get(from)
     // Notify a suspected member so that it can refute (Lifeguard's buddy system).
@@ -165,7 +169,7 @@ export class Prober {
     this.#local.send(from, { type: 'ack', seq, digest: table.digest, coordinate: this.coordinate }, { lane, records })
   }
 
-  onAck(from: NodeId, seq: number, coordinate: Coordinate, lane: Lane): void {
+  onAck(from: NodeId, seq: number, coordinate: Coordinate, lane: SwimLane): void {
     if (lane === 'datagram') this.#datagramPassed(from)
     const errand = this.#errands.get(seq)
     if (errand !== undefined && errand.target === from) {
@@ -178,7 +182,7 @@ export class Prober {
     const rttMs = this.#local.nowMs - probe.sentMs
     if (probe.isTimed) {
       this.#trips.add(rttMs)
-      this.coordinate = moved(this.coordinate, coordinate, rttMs, this.#local.random)
+      this.coordinate = updateCoordinate(this.coordinate, coordinate, rttMs, this.#local.random)
       if (this.#coordinates.size < coordinatesMax || this.#coordinates.has(from)) this.#coordinates.set(from, coordinate)
     }
     this.#succeed(probe)
@@ -307,7 +311,7 @@ export class Prober {
     this.#local.triage(member, Math.max(0, Math.round(probe.deadlineMs - this.#local.nowMs)))
   }
 
-  #ping(member: MemberRecord, seq: number, lane: Lane | undefined): void {
+  #ping(member: MemberRecord, seq: number, lane: SwimLane | undefined): void {
     const records = member.state === 'alive' ? [] : [inShort(member)]
     const message = { type: 'ping', seq, digest: this.#local.table.digest } as const
     this.#local.send(member.id, message, lane === undefined ? { records } : { lane, records })

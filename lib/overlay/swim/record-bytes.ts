@@ -1,6 +1,6 @@
 import { dimensions } from './coordinate.js'
 import type { MemberRecord } from './member.js'
-import type { Packet, SwimMessage } from './messages.js'
+import type { SwimMessage, SwimPacket } from './messages.js'
 
 /** id 8 · epoch 4 · incarnation 4 · flags 1 · profile version 4. */
 export const briefBytes = 21
@@ -14,7 +14,7 @@ export function recordBytes({ accusations, profile }: MemberRecord): number {
 }
 
 /** The size of a packet before sealing. */
-export function packetBytes({ message, records }: Pick<Packet, 'message' | 'records'>): number {
+export function packetBytes({ message, records }: Pick<SwimPacket, 'message' | 'records'>): number {
   let sizeBytes = headerBytes + messageBytes(message)
   for (const record of records) sizeBytes += recordBytes(record)
   return sizeBytes

@@ -1,23 +1,23 @@
 import type { NodeId } from '../../base/ids.js'
 import { TokenBucket } from '../../base/token-bucket.js'
-import { Damper } from './damping.js'
+import { FlapDamper } from './damping.js'
 import {
   type Accusation,
   compareRecords,
+  type FailureEvidence,
   inShort,
   isDegraded,
   isHere,
+  type MemberProfile,
   type MemberRecord,
   numberMax,
-  type Profile,
   type ProfileChange,
-  revised,
-  type Seen,
+  reviseMember,
 } from './member.js'
-import type { Brief, SwimEvent } from './messages.js'
+import type { MemberSummary, SwimEvent } from './messages.js'
 import { Neighbours } from './neighbours.js'
 import type { Prober } from './prober.js'
-import type { Local } from './shared-state.js'
+import type { SwimState } from './shared-state.js'
 import { Suspicions } from './suspicions.js'
 
 /** Minimum intervals between notices to a suspect, and to a degraded member, which is overloaded and also learns from pings. */
@@ -36,14 +36,14 @@ const [checksMax, checksPerSecond] = [16, 16]
 const reunionMs = 60_000
 
 /** How a record arrived: as a rumour, in a small reply, or in a bulk reply of old records. */
-export type Origin = 'news' | 'answer' | 'history'
+export type RecordOrigin = 'news' | 'answer' | 'history'
 
 /** Applies every update to a member record: picks the newer record, emits events, spreads rumours and refutes claims about us. */
-export class Ledger {
-  readonly #local: Local
+export class RecordUpdater {
+  readonly #local: SwimState
   readonly #prober: Prober
   readonly suspicions: Suspicions
-  readonly damper = new Damper()
+  readonly damper = new FlapDamper()
   readonly neighbours: Neighbours
   /** Removed from the cluster for good. */
   readonly removed = new Set<NodeId>()
@@ -54,7 +54,7 @@ export class Ledger {
   #outbidMs = Number.NEGATIVE_INFINITY
   #returnedMs = Number.NEGATIVE_INFINITY
 
-  constructor(local: Local, prober: Prober) {
+  constructor(local: SwimState, prober: Prober) {
     this.#local = local
     this.#prober = prober
     this.neighbours = new Neighbours(local)
@@ -82,7 +82,7 @@ export class Ledger {
   }
 
   /** Takes a record from outside; true when it changed something. */
-  learn(record: MemberRecord, origin: Origin, from: NodeId): boolean {
+  learn(record: MemberRecord, origin: RecordOrigin, from: NodeId): boolean {
     if (record.id === this.#local.id) return this.#aboutUs(record, from)
     if (this.removed.has(record.id)) return false
     const current = this.#local.table.get(record.id)
@@ -99,8 +99,9 @@ export class Ledger {
   }
 
   /** Handles a death report about an alive or suspect member. Without enough witnesses it counts only as a suspicion. */
-  #handleDeathReport(current: MemberRecord, death: MemberRecord, origin: Origin, from: NodeId): boolean {
-    if (death.epoch > current.epoch) return this.#accept(revised(death, { profile: death.profile ?? current.profile }), 'news')
+  #handleDeathReport(current: MemberRecord, death: MemberRecord, origin: RecordOrigin, from: NodeId): boolean {
+    if (death.epoch > current.epoch)
+      return this.#accept(reviseMember(death, { profile: death.profile ?? current.profile }), 'news')
     const accusations = this.suspicions.together(current.state === 'suspect' ? current.accusations : [], death.accusations)
     const proof = this.suspicions.proofOf(accusations)
     if (origin !== 'news' && current.state === 'alive' && !(proof !== undefined && this.#isUndivided)) {
@@ -108,9 +109,9 @@ export class Ledger {
       return false
     }
     if (proof !== undefined)
-      return this.#accept(revised(death, { accusations: proof }), origin === 'history' ? 'history' : 'news')
+      return this.#accept(reviseMember(death, { accusations: proof }), origin === 'history' ? 'history' : 'news')
     const opinion = accusations.length > 0 ? accusations : [{ by: from, saw: 'silent' } as const]
-    return this.#learnSuspicion(current, revised(death, { state: 'suspect', accusations: opinion }))
+    return this.#learnSuspicion(current, reviseMember(death, { state: 'suspect', accusations: opinion }))
   }
 
   /**
@@ -125,14 +126,14 @@ export class Ledger {
    * After a partition each side holds the other side dead, so the accused member is probed and the report is not synced. Returns
    * false if no partition is healing.
    */
-  settleOpposite(death: Brief): boolean {
+  settleOpposite(death: MemberSummary): boolean {
     if (this.#isUndivided) return false
     this.#investigate(death)
     return true
   }
 
   /** Probes the accused member and gives it the chance to refute. */
-  #investigate(death: Brief): void {
+  #investigate(death: MemberSummary): void {
     const { id, epoch, incarnation, state, profileVersion } = death
     if (this.#prober.isProbing(id) || !this.#checks.take(this.#local.nowMs)) return
     // Omit the accusations, so that the member does not reply to each accuser separately.
@@ -146,26 +147,26 @@ export class Ledger {
       : this.#takeTestimony(current, suspicion, 'news')
   }
 
-  #takeTestimony(current: MemberRecord, record: MemberRecord, origin: Origin): boolean {
+  #takeTestimony(current: MemberRecord, record: MemberRecord, origin: RecordOrigin): boolean {
     if (current.state !== 'suspect') return false
     const accusations = this.suspicions.together(current.accusations, record.accusations)
     if (accusations === current.accusations) return false
     // Once there are enough confirmations, spread only stronger evidence.
     const isEnough =
       current.accusations.length > this.#local.options.confirmations && !isHeavier(accusations, current.accusations)
-    const next = revised(current, { accusations, profile: record.profile })
+    const next = reviseMember(current, { accusations, profile: record.profile })
     return this.#accept(next, isEnough || origin === 'history' ? 'history' : 'news')
   }
 
   /** Adopts a newer profile, which may arrive later than the member's state. */
-  #takeProfile(current: MemberRecord, record: MemberRecord, origin: Origin): boolean {
+  #takeProfile(current: MemberRecord, record: MemberRecord, origin: RecordOrigin): boolean {
     const { epoch, profile } = record
     if (profile === undefined || epoch !== current.epoch || profile.version <= (current.profile?.version ?? 0)) return false
     const isComplete =
       compareRecords(record, current) === 0 && current.accusations.length === 0 && record.accusations.length === 0
     const profileVersion = Math.max(current.profileVersion, profile.version)
     const isAsItCame = isComplete && profileVersion === record.profileVersion
-    const next = this.#local.share(isAsItCame ? record : revised(current, { profile, profileVersion }))
+    const next = this.#local.share(isAsItCame ? record : reviseMember(current, { profile, profileVersion }))
     this.#local.table.set(next)
     if (origin === 'news') this.#local.spread(next, current.profile === undefined ? 'calm' : 'pressing')
     this.suspicions.dialability.check(next.id)
@@ -183,7 +184,7 @@ export class Ledger {
     const isKnownNewer = known !== undefined && known.version > (record.profile?.version ?? 0)
     // After a restart reported without a profile, keep the old address. Its version of 0 triggers a pull of the new profile.
     const profile = isKnownNewer ? known : (record.profile ?? known ?? oldProfile(current))
-    const next = profile === record.profile ? record : this.#local.share(revised(record, { profile }))
+    const next = profile === record.profile ? record : this.#local.share(reviseMember(record, { profile }))
     // A new incarnation closes the old suspicion: the member refuted it, even if we missed the refutation.
     if (
       current !== undefined &&
@@ -243,8 +244,8 @@ export class Ledger {
     const incarnation = Math.max(record.incarnation, record.profileVersion, self.incarnation) + 1
     // A forged record can exhaust the incarnation numbers. A new epoch resets them.
     if (incarnation > numberMax) return this.#outbid(self.epoch, self.profile)
-    if (record.profileVersion <= self.profileVersion) this.publish(revised(self, { incarnation }))
-    else this.publish(revised(self, { incarnation, profileVersion: incarnation, profile: profileOf(self, incarnation) }))
+    if (record.profileVersion <= self.profileVersion) this.publish(reviseMember(self, { incarnation }))
+    else this.publish(reviseMember(self, { incarnation, profileVersion: incarnation, profile: profileOf(self, incarnation) }))
     const short = [inShort(this.#local.self)]
     const accusers = new Set([from, ...record.accusations.map(({ by }) => by)])
     for (const accuser of accusers) this.#local.send(accuser, { type: 'gossip' }, { records: short })
@@ -255,29 +256,32 @@ export class Ledger {
    * Moves above a later epoch reported for this member. The cause is a forgery, a restored data directory or a second process
    * with our id. The link layer handles duplicates. Stopping here would let any member silence another.
    */
-  #outbid(epoch: number, profile: Profile | undefined): boolean {
+  #outbid(epoch: number, profile: MemberProfile | undefined): boolean {
     const { nowMs, self } = this.#local
     if (this.#isLeaving || epoch >= numberMax || nowMs - this.#outbidMs < outbidMs) return false
     this.#outbidMs = nowMs
     this.#local.emit({ type: 'outbid', epoch })
-    const later = { ...(profile as Profile), version: 1 }
-    this.publish(revised(self, { epoch: epoch + 1, incarnation: 1, profileVersion: 1, profile: later }))
+    const later = { ...(profile as MemberProfile), version: 1 }
+    this.publish(reviseMember(self, { epoch: epoch + 1, incarnation: 1, profileVersion: 1, profile: later }))
     return true
   }
 
   /** Publishes our next incarnation, with any profile change. Starts a new epoch if the incarnation numbers are exhausted. */
   publishIncarnation(change?: ProfileChange): void {
     const { self } = this.#local
-    const profile = change === undefined ? self.profile : { ...(self.profile as Profile), ...change }
+    const profile = change === undefined ? self.profile : { ...(self.profile as MemberProfile), ...change }
     const incarnation = self.incarnation + 1
     if (incarnation > numberMax) {
       const isPossible = !this.#isLeaving && self.epoch < numberMax
       if (!this.#outbid(self.epoch, profile) && isPossible) this.#local.after(outbidMs, () => this.publishIncarnation(change))
       return
     }
-    const announced = { ...(profile as Profile), version: incarnation }
+    const announced = { ...(profile as MemberProfile), version: incarnation }
     this.publish(
-      revised(self, change === undefined ? { incarnation } : { incarnation, profileVersion: incarnation, profile: announced }),
+      reviseMember(
+        self,
+        change === undefined ? { incarnation } : { incarnation, profileVersion: incarnation, profile: announced },
+      ),
     )
   }
 
@@ -302,7 +306,7 @@ export class Ledger {
     if (this.#isLeaving) return
     this.#isLeaving = true
     const { self } = this.#local
-    const farewell = revised(self, { incarnation: Math.min(self.incarnation + 1, numberMax), state: 'left' })
+    const farewell = reviseMember(self, { incarnation: Math.min(self.incarnation + 1, numberMax), state: 'left' })
     this.#local.table.set(farewell)
     this.#local.spread(inShort(farewell))
   }
@@ -312,7 +316,7 @@ export class Ledger {
     this.removed.add(id)
     const current = this.#local.table.get(id)
     if (current === undefined || id === this.#local.id) return
-    const gone = revised(current, { state: 'left', accusations: [] })
+    const gone = reviseMember(current, { state: 'left', accusations: [] })
     this.suspicions.close(current, gone)
     this.#local.rumours.drop(id)
     this.#local.table.delete(id)
@@ -344,7 +348,7 @@ export class Ledger {
 
 /** Whether `next` has more refusals than `current`, or the first accepted connection. */
 function isHeavier(next: readonly Accusation[], current: readonly Accusation[]): boolean {
-  const count = (all: readonly Accusation[], seen: Seen): number => all.filter(({ saw }) => saw === seen).length
+  const count = (all: readonly Accusation[], seen: FailureEvidence): number => all.filter(({ saw }) => saw === seen).length
   return count(next, 'refused') > count(current, 'refused') || (count(next, 'accepting') > 0 && count(current, 'accepting') === 0)
 }
 
@@ -356,11 +360,11 @@ function slim(record: MemberRecord, current: MemberRecord | undefined): MemberRe
   return isNew ? record : inShort(record)
 }
 
-function profileOf({ profile }: MemberRecord, version: number): Profile {
-  return { ...(profile as Profile), version }
+function profileOf({ profile }: MemberRecord, version: number): MemberProfile {
+  return { ...(profile as MemberProfile), version }
 }
 
 /** The previous epoch's profile, used to reach the member until its new profile arrives. */
-function oldProfile(current: MemberRecord | undefined): Profile | undefined {
+function oldProfile(current: MemberRecord | undefined): MemberProfile | undefined {
   return current?.profile === undefined ? undefined : { ...current.profile, version: 0 }
 }

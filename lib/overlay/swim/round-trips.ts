@@ -1,7 +1,7 @@
 const samplesMax = 100
 
 /** Recent round-trip times, from which the ping timeout is derived. */
-export class RoundTrips {
+export class PingRoundTrips {
   readonly #samples: number[] = []
   #next = 0
   #p99: number | undefined

@@ -6,13 +6,13 @@ import { briefBytes, recordBytes } from './record-bytes.js'
  * A rumour's urgency. `calm` is for new members, which arrive in batches and on which nothing depends yet. It is also for
  * decisions that all members reach on their own.
  */
-export type Pace = 'pressing' | 'calm'
+export type RumourUrgency = 'pressing' | 'calm'
 
 interface Rumour {
   record: MemberRecord
   kind: number
   sizeBytes: number
-  pace: Pace
+  pace: RumourUrgency
   sent: number
   before: Rumour | undefined
   after: Rumour | undefined
@@ -85,7 +85,7 @@ export class Rumours {
     return this.#completed
   }
 
-  add(record: MemberRecord, pace: Pace = 'pressing'): void {
+  add(record: MemberRecord, pace: RumourUrgency = 'pressing'): void {
     const kind = record.id === this.#own ? 0 : record.state === 'alive' || record.state === 'left' ? 1 : 2
     const known = this.#byMember.get(record.id)
     this.#count(record, pace, 1)
@@ -145,7 +145,7 @@ export class Rumours {
     this.#count(record, pace, -1)
   }
 
-  #count(record: MemberRecord, pace: Pace, by: 1 | -1): void {
+  #count(record: MemberRecord, pace: RumourUrgency, by: 1 | -1): void {
     if (pace === 'pressing') this.#pressing += by
     if (isDead(record)) this.#dead += by
   }

@@ -2,17 +2,17 @@ import type { NodeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import { Awareness } from './awareness.js'
 import { GossipRounds } from './gossip-rounds.js'
-import { Introductions } from './introductions.js'
-import { addressOf, type MemberRecord, type Share } from './member.js'
+import { JoinAnnouncer } from './join-announcer.js'
+import { addressOf, type MemberRecord, type RecordInterner } from './member.js'
 import { MemberTable, type Roster } from './member-table.js'
-import type { Effect, Lane, SwimMessage } from './messages.js'
+import type { SwimEffect, SwimLane, SwimMessage } from './messages.js'
 import { type ResolvedSwimOptions, transmissionsOf } from './options.js'
 import { packetBytes, recordBytes } from './record-bytes.js'
-import { type Pace, Rumours } from './rumours.js'
+import { Rumours, type RumourUrgency } from './rumours.js'
 import { type Timer, Timers } from './timers.js'
 
-export interface Sending {
-  readonly lane?: Lane
+export interface SwimSendOptions {
+  readonly lane?: SwimLane
   /** Records this packet is about; rumours fill what space is left. */
   readonly records?: readonly MemberRecord[]
 }
@@ -23,34 +23,34 @@ const linkPacketBytesMax = 16_384
 /** Messages that rumours ride on. */
 const bearers: ReadonlySet<SwimMessage['type']> = new Set(['ping', 'ack', 'gossip'])
 
-export interface LocalConfig {
+export interface SwimStateConfig {
   readonly self: MemberRecord
   readonly options: ResolvedSwimOptions
   readonly random: Random
   readonly roster: Roster
-  readonly share: Share
+  readonly share: RecordInterner
 }
 
 /** State shared by all parts of the SWIM core: our identity, the member table, the time and the pending effects. */
-export class Local {
+export class SwimState {
   readonly id: NodeId
   readonly options: ResolvedSwimOptions
   readonly random: Random
   readonly table: MemberTable
-  readonly share: Share
+  readonly share: RecordInterner
   readonly awareness = new Awareness()
   readonly rumours: Rumours
   readonly timers = new Timers()
   /** Peers to which a link is up. */
   readonly links = new Set<NodeId>()
-  readonly introductions: Introductions
+  readonly introductions: JoinAnnouncer
   nowMs = 0
   /** The running count of urgent rumours: changes and new accusations about known members. */
   updateCount = 0
-  #effects: Effect[] = []
+  #effects: SwimEffect[] = []
   readonly #rounds: GossipRounds
 
-  constructor({ self, options, random, roster, share }: LocalConfig) {
+  constructor({ self, options, random, roster, share }: SwimStateConfig) {
     this.id = self.id
     this.share = share
     this.options = options
@@ -58,7 +58,7 @@ export class Local {
     this.table = new MemberTable(roster)
     this.table.set(self)
     this.rumours = new Rumours(self.id)
-    this.introductions = new Introductions(this)
+    this.introductions = new JoinAnnouncer(this)
     this.#rounds = new GossipRounds(this)
   }
 
@@ -67,11 +67,11 @@ export class Local {
     return this.table.get(this.id) as MemberRecord
   }
 
-  emit(effect: Effect): void {
+  emit(effect: SwimEffect): void {
     this.#effects.push(effect)
   }
 
-  takeEffects(): Effect[] {
+  takeEffects(): SwimEffect[] {
     const effects = this.#effects
     this.#effects = []
     return effects
@@ -102,7 +102,7 @@ export class Local {
   }
 
   /** Sends by datagram if possible, otherwise by link. Drops the packet if neither is available. */
-  send(to: NodeId, message: SwimMessage, { lane, records = [] }: Sending = {}): void {
+  send(to: NodeId, message: SwimMessage, { lane, records = [] }: SwimSendOptions = {}): void {
     const member = this.table.get(to)
     const best = lane ?? (this.takesDatagrams(member) ? 'datagram' : 'link')
     if (best === 'link' && !this.links.has(to)) return
@@ -127,7 +127,7 @@ export class Local {
 
   /** Sends records in as many packets as they need. Returns the total size of the records. */
   sendAll(to: NodeId, message: SwimMessage, records: readonly MemberRecord[]): number {
-    const lane: Lane = this.links.has(to) ? 'link' : 'datagram'
+    const lane: SwimLane = this.links.has(to) ? 'link' : 'datagram'
     const { packetBytesMax } = this.options
     const bytesMax = lane === 'link' ? Math.max(packetBytesMax, linkPacketBytesMax) : packetBytesMax
     const payloadBytesMax = bytesMax - packetBytes({ message, records: [] })
@@ -154,7 +154,7 @@ export class Local {
   }
 
   /** Passes a record on. */
-  spread(record: MemberRecord, pace: Pace = 'pressing'): void {
+  spread(record: MemberRecord, pace: RumourUrgency = 'pressing'): void {
     if (pace === 'pressing') this.updateCount++
     this.rumours.add(record, pace)
     this.#rounds.hasten(pace)

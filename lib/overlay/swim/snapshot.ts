@@ -2,7 +2,7 @@ import { type NodeId, parseNodeId } from '../../base/ids.js'
 import { array, bytes, natural, object, oneOf, optional, read, string } from '../../base/wire/index.js'
 import type { MemberRecord, MemberState } from './member.js'
 import { Roster } from './member-table.js'
-import type { Lanes } from './options.js'
+import type { SupportedLanes } from './options.js'
 
 /** The member list as stored on disk. Includes failed members, so that a restarted node keeps trying them (serf#333). */
 export interface MemberSnapshot {
@@ -15,7 +15,7 @@ export interface SavedMember {
   readonly incarnation: number
   readonly state: Exclude<MemberState, 'suspect'>
   readonly address: string
-  readonly lanes: Lanes
+  readonly lanes: SupportedLanes
   readonly meta: Uint8Array
   readonly profileVersion: number
   /** When the member was first recorded as dead or left, in milliseconds since 1970. */
@@ -64,7 +64,7 @@ export function goneTimesOf({ members }: MemberSnapshot): GoneTimes {
 }
 
 /** Sets `goneMs` on dead and left members: the time from `before`, or else `wallMs`. */
-export function dated({ members }: MemberSnapshot, before: GoneTimes, wallMs: number): MemberSnapshot {
+export function withGoneTimes({ members }: MemberSnapshot, before: GoneTimes, wallMs: number): MemberSnapshot {
   return {
     members: members.map((member) =>
       member.state === 'alive' ? member : { ...member, goneMs: Math.min(before.get(member.id) ?? wallMs, wallMs) },

@@ -3,7 +3,7 @@ import type { Accusation } from './member.js'
 import { type ResolvedSwimOptions, suspicionBounds } from './options.js'
 
 /** Everything the end of a suspicion depends on. Times are this member's own. */
-export interface Case {
+export interface SuspicionState {
   /** Accusations by live, credible members. */
   readonly credible: readonly Accusation[]
   /** Members alive or suspect, the suspect and ourselves included. */
@@ -30,7 +30,7 @@ export interface Case {
  * The last timeout grows if we are the only accuser and our health score is poor.
  * @see Lifeguard (arXiv 1707.00788) §IV-B
  */
-export function deadAtMs(evidence: Case, options: ResolvedSwimOptions): number {
+export function deadAtMs(evidence: SuspicionState, options: ResolvedSwimOptions): number {
   const { credible, members, sinceMs, refusedMs, degradedMs, heardMs, localHealth } = evidence
   if (credible.length === 0) return Number.POSITIVE_INFINITY
   const refusals = credible.filter(({ saw }) => saw === 'refused').length

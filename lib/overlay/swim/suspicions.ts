@@ -3,16 +3,16 @@ import { Credibility } from './credibility.js'
 import { Dialability } from './dialability.js'
 import {
   type Accusation,
+  type FailureEvidence,
   inShort,
   isAlive,
   isDegraded,
   type MemberRecord,
   mergeAccusations,
-  revised,
-  type Seen,
+  reviseMember,
 } from './member.js'
-import type { Dial } from './prober.js'
-import type { Local } from './shared-state.js'
+import type { ProbeDialMode } from './prober.js'
+import type { SwimState } from './shared-state.js'
 import { credibleOf, deadAtMs, witnessesNeeded } from './suspicion.js'
 import type { Timer } from './timers.js'
 
@@ -40,12 +40,12 @@ export interface SuspicionCallbacks {
   /** Like `publish`, for a decision that other members reach on their own from the same accusations. */
   readonly conclude: (record: MemberRecord) => void
   /** Probe this member now. */
-  readonly check: (id: NodeId, dial?: Dial) => void
+  readonly check: (id: NodeId, dial?: ProbeDialMode) => void
 }
 
 /** The open suspicions, with their accusers, deadlines and repeat probes. */
 export class Suspicions {
-  readonly #local: Local
+  readonly #local: SwimState
   readonly #callbacks: SuspicionCallbacks
   readonly #open = new Map<NodeId, Suspicion>()
   #isWatching = false
@@ -56,7 +56,7 @@ export class Suspicions {
   readonly credibility = new Credibility()
   readonly dialability: Dialability
 
-  constructor(local: Local, callbacks: SuspicionCallbacks) {
+  constructor(local: SwimState, callbacks: SuspicionCallbacks) {
     this.#local = local
     this.#callbacks = callbacks
     this.dialability = new Dialability(local)
@@ -67,13 +67,13 @@ export class Suspicions {
   }
 
   /** Adds our own accusation, gossips it and sends it directly to the suspect's observers. */
-  accuse(id: NodeId, saw: Seen): void {
+  accuse(id: NodeId, saw: FailureEvidence): void {
     const current = this.#local.table.get(id)
     if (current === undefined || id === this.#local.id || current.state === 'left' || current.state === 'dead') return
     const what = saw === 'refused' && !this.#isTelling(current) ? 'silent' : saw
     const accusations = this.together(current.accusations, [{ by: this.#local.id, saw: what }])
     const hasChanged = accusations !== current.accusations
-    if (hasChanged) this.#callbacks.publish(revised(current, { state: 'suspect', accusations }))
+    if (hasChanged) this.#callbacks.publish(reviseMember(current, { state: 'suspect', accusations }))
     const suspicion = this.#open.get(id)
     if (suspicion === undefined) return
     this.#recheckLater(id)
@@ -207,7 +207,7 @@ export class Suspicions {
     if (this.#deadAtMs(member, suspicion) > this.#local.nowMs) this.#weigh(id, suspicion)
     else
       this.#callbacks.conclude(
-        revised(member, { state: 'dead', accusations: this.#credible(member.accusations).slice(0, proofs) }),
+        reviseMember(member, { state: 'dead', accusations: this.#credible(member.accusations).slice(0, proofs) }),
       )
   }
 

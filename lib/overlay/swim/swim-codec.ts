@@ -7,27 +7,27 @@ import { type Coordinate, coordinateMaxMs, dimensions } from './coordinate.js'
 import {
   type Accusation,
   accusationsMax,
+  type FailureEvidence,
+  type MemberProfile,
   type MemberRecord,
   type MemberState,
   metaBytesMax,
-  type Profile,
-  type Seen,
 } from './member.js'
 import { bucketCount, finestCount, isBucketing } from './member-table.js'
-import { type Brief, briefOf, type Packet, type SwimMessage } from './messages.js'
+import { briefOf, type MemberSummary, type SwimMessage, type SwimPacket } from './messages.js'
 import { briefBytes, packetBytes } from './record-bytes.js'
 
 const version = 1
 /** Order is the wire format. */
 const types = ['ping', 'ack', 'ping-req', 'heard', 'nack', 'gossip', 'sync', 'briefs', 'pull', 'share'] as const
 const states: readonly MemberState[] = ['alive', 'suspect', 'dead', 'left']
-const seen: readonly Seen[] = ['silent', 'accepting', 'refused']
+const seen: readonly FailureEvidence[] = ['silent', 'accepting', 'refused']
 
 const hasProfileBit = 0x04
 const isStreamBit = 0x01
 
 /** A packet as bytes; exactly `packetBytes(packet)` of them. */
-export function encodePacket(packet: Packet): Uint8Array {
+export function encodePacket(packet: SwimPacket): Uint8Array {
   const writer = new ByteWriter(packetBytes(packet))
   const { to, from, epoch, incarnation, message, records } = packet
   writer.u8(version)
@@ -44,7 +44,7 @@ export function encodePacket(packet: Packet): Uint8Array {
 }
 
 /** Decodes an untrusted packet. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function decodePacket(bytes: Uint8Array): Packet {
+export function decodePacket(bytes: Uint8Array): SwimPacket {
   const reader = new ByteReader(bytes)
   const spoken = reader.u8('swim.version')
   if (spoken !== version) throw badMessage('swim.version', `version ${version}`, spoken)
@@ -142,7 +142,7 @@ function readCoordinate(reader: ByteReader): Coordinate {
   return { position, heightMs, error: Math.max(0, reader.f32('swim.coordinate.error')) }
 }
 
-function writeBrief(writer: ByteWriter, { id, epoch, incarnation, state, profileVersion }: Brief, more: number): void {
+function writeBrief(writer: ByteWriter, { id, epoch, incarnation, state, profileVersion }: MemberSummary, more: number): void {
   writer.id(id)
   writer.u32(epoch)
   writer.u32(incarnation)
@@ -150,7 +150,7 @@ function writeBrief(writer: ByteWriter, { id, epoch, incarnation, state, profile
   writer.u32(profileVersion)
 }
 
-function readBrief(reader: ByteReader, path: string): { readonly brief: Brief; readonly flags: number } {
+function readBrief(reader: ByteReader, path: string): { readonly brief: MemberSummary; readonly flags: number } {
   const id = reader.id(`${path}.id`)
   const epoch = positive(reader.u32(`${path}.epoch`), `${path}.epoch`)
   const incarnation = positive(reader.u32(`${path}.incarnation`), `${path}.incarnation`)
@@ -193,7 +193,7 @@ function readAccusation(reader: ByteReader, path: string): Accusation {
 
 const addressBytesMax = 260
 
-function readProfile(reader: ByteReader, profileVersion: number, path: string): Profile {
+function readProfile(reader: ByteReader, profileVersion: number, path: string): MemberProfile {
   const lanes = (reader.u8(`${path}.lanes`) & isStreamBit) === 0 ? 'both' : 'stream'
   const addressBytes = atMost(addressBytesMax, reader.u16(`${path}.address`), `${path}.address`)
   const address = Buffer.from(reader.raw(addressBytes, `${path}.address`)).toString()

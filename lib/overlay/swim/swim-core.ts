@@ -2,25 +2,25 @@ import { assert, unreachable } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import type { NodeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
-import { Sync } from './anti-entropy.js'
+import { AntiEntropy } from './anti-entropy.js'
 import type { Coordinate } from './coordinate.js'
 import {
   addressOf,
   inShort,
   isDegraded,
   isHere,
+  type MemberProfile,
   type MemberRecord,
   metaBytesMax,
-  type Profile,
   type ProfileChange,
-  type Share,
+  type RecordInterner,
 } from './member.js'
 import { Roster } from './member-table.js'
-import type { Effect, Lane, Packet, PeerEvidence } from './messages.js'
-import type { Lanes, ResolvedSwimOptions } from './options.js'
+import type { PeerEvidence, SwimEffect, SwimLane, SwimPacket } from './messages.js'
+import type { ResolvedSwimOptions, SupportedLanes } from './options.js'
 import { Prober } from './prober.js'
-import { Ledger } from './record-updates.js'
-import { Local } from './shared-state.js'
+import { RecordUpdater } from './record-updates.js'
+import { SwimState } from './shared-state.js'
 import { type MemberSnapshot, snapshotOf } from './snapshot.js'
 import type { Timer } from './timers.js'
 
@@ -54,7 +54,7 @@ export interface SwimConfig {
   /** The members known when this process last ran. Default: none. */
   readonly roster?: Roster
   /** Interns records when many members run in one process. Default: no sharing. */
-  readonly share?: Share
+  readonly share?: RecordInterner
 }
 
 /** A member as others should see it. */
@@ -65,7 +65,7 @@ export interface MemberView {
   /** `degraded` means unresponsive on a reachable host, or flapping. Such a member should get no new work. */
   readonly state: 'alive' | 'degraded' | 'suspect' | 'dead' | 'left'
   readonly address: string | undefined
-  readonly lanes: Lanes | undefined
+  readonly lanes: SupportedLanes | undefined
   readonly meta: Uint8Array
   readonly accusers: readonly NodeId[]
 }
@@ -76,10 +76,10 @@ export interface MemberView {
  * @see Das et al., SWIM (DSN 2002); Dadgar et al., Lifeguard (arXiv 1707.00788)
  */
 export class SwimCore {
-  readonly #local: Local
+  readonly #local: SwimState
   readonly #prober: Prober
-  readonly #ledger: Ledger
-  readonly #sync: Sync
+  readonly #ledger: RecordUpdater
+  readonly #sync: AntiEntropy
   /** The roster already has our current epoch, so no announcement is needed. */
   readonly #isKnown: boolean
   /** The roster has no record of this member from any epoch. */
@@ -99,19 +99,19 @@ export class SwimCore {
     const { id, epoch, address, meta = new Uint8Array(), options, random, roster = Roster.empty, share = asItIs } = config
     assert(Number.isInteger(epoch) && epoch > 0, 'an epoch counts from 1')
     checkMeta(meta)
-    const profile: Profile = { version: 1, address, lanes: options.lanes, meta }
+    const profile: MemberProfile = { version: 1, address, lanes: options.lanes, meta }
     const self: MemberRecord = { id, epoch, incarnation: 1, state: 'alive', profileVersion: 1, profile, accusations: [] }
     this.#isKnown = roster.get(id)?.epoch === epoch
     this.#isNew = roster.get(id) === undefined
     this.#gone = roster.gone
-    this.#local = new Local({ self, options, random, roster, share })
+    this.#local = new SwimState({ self, options, random, roster, share })
     this.#prober = new Prober(
       this.#local,
       (accused, saw) => this.#ledger.suspicions.accuse(accused, saw),
       (lanes) => this.#change({ lanes }),
     )
-    this.#sync = new Sync(this.#local, (death) => this.#ledger.settleOpposite(death))
-    this.#ledger = new Ledger(this.#local, this.#prober)
+    this.#sync = new AntiEntropy(this.#local, (death) => this.#ledger.settleOpposite(death))
+    this.#ledger = new RecordUpdater(this.#local, this.#prober)
   }
 
   /** When `tick` is due; infinite when nothing is. */
@@ -190,7 +190,7 @@ export class SwimCore {
   }
 
   /** Starts probing and contacts the members known from the previous run. */
-  start(nowMs: number): Effect[] {
+  start(nowMs: number): SwimEffect[] {
     assert(!this.#isStarted, 'a core starts once')
     this.#isStarted = true
     return this.#at(nowMs, () => {
@@ -205,7 +205,7 @@ export class SwimCore {
   }
 
   /** Runs the due timers. A late tick postpones them instead: see `#catchUp`. */
-  tick(nowMs: number): Effect[] {
+  tick(nowMs: number): SwimEffect[] {
     return this.#at(nowMs, () => {
       const { timers } = this.#local
       for (let timer = timers.takeDue(nowMs); timer !== undefined; timer = timers.takeDue(nowMs)) {
@@ -217,7 +217,7 @@ export class SwimCore {
   }
 
   /** Handles a packet. Ignores packets for another member and packets from removed members. */
-  receive(nowMs: number, packet: Packet, lane: Lane): Effect[] {
+  receive(nowMs: number, packet: SwimPacket, lane: SwimLane): SwimEffect[] {
     return this.#at(nowMs, () => {
       const { from, to, records, message } = packet
       if (to !== this.#local.id || from === this.#local.id || this.#ledger.removed.has(from)) return
@@ -237,7 +237,7 @@ export class SwimCore {
    * Handles evidence about a peer from links and dials.
    * @param dialledAt the peer's address, if we dialled the new link
    */
-  evidence(nowMs: number, peer: NodeId, saw: PeerEvidence, dialledAt?: string): Effect[] {
+  evidence(nowMs: number, peer: NodeId, saw: PeerEvidence, dialledAt?: string): SwimEffect[] {
     return this.#at(nowMs, () => {
       if (peer === this.#local.id) return
       const { links, table, introductions } = this.#local
@@ -274,25 +274,25 @@ export class SwimCore {
   }
 
   /** Sends sync requests to these members, over a link or to their known address. */
-  join(nowMs: number, peers: readonly NodeId[]): Effect[] {
+  join(nowMs: number, peers: readonly NodeId[]): SwimEffect[] {
     return this.#at(nowMs, () => {
       for (const peer of peers) this.#sync.requestSync(peer)
     })
   }
 
   /** Announces that we leave. Keep ticking for about a second while the rumour spreads. */
-  leave(nowMs: number): Effect[] {
+  leave(nowMs: number): SwimEffect[] {
     return this.#at(nowMs, () => this.#ledger.leave())
   }
 
   /** Changes our profile. @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
-  update(nowMs: number, change: ProfileChange): Effect[] {
+  update(nowMs: number, change: ProfileChange): SwimEffect[] {
     checkMeta(change.meta ?? new Uint8Array())
     return this.#at(nowMs, () => this.#change(change))
   }
 
   /** Call after the host slept or its wall clock jumped. Refreshes our stale view without accusing any member. */
-  woke(nowMs: number): Effect[] {
+  woke(nowMs: number): SwimEffect[] {
     return this.#at(nowMs, () => {
       this.#prober.reset()
       this.#ledger.suspicions.restart()
@@ -306,7 +306,7 @@ export class SwimCore {
    * Forgets removed members, and ignores their packets and records while they are listed.
    * @param ids the complete list of removed members
    */
-  remove(nowMs: number, ids: readonly NodeId[]): Effect[] {
+  remove(nowMs: number, ids: readonly NodeId[]): SwimEffect[] {
     return this.#at(nowMs, () => {
       const { removed } = this.#ledger
       for (const id of ids) if (!removed.has(id)) this.#ledger.remove(id)
@@ -341,7 +341,7 @@ export class SwimCore {
     awareness.add(1)
   }
 
-  #at(nowMs: number, action: () => void): Effect[] {
+  #at(nowMs: number, action: () => void): SwimEffect[] {
     this.#catchUp(nowMs)
     this.#local.nowMs = Math.max(nowMs, this.#local.nowMs)
     action()
@@ -375,7 +375,7 @@ export class SwimCore {
   }
 
   /** Checks the sender's epoch and incarnation. Returns false if the message should be ignored. */
-  #hear({ from, epoch, incarnation, message }: Packet): boolean {
+  #hear({ from, epoch, incarnation, message }: SwimPacket): boolean {
     const current = this.#local.table.get(from)
     // Keep no state for unknown senders, whose ids may be invented.
     if (current !== undefined) this.#lastContact.set(from, Math.trunc(this.#local.nowMs))
@@ -408,7 +408,7 @@ export class SwimCore {
     return true
   }
 
-  #respond({ from, message, records }: Packet, lane: Lane): void {
+  #respond({ from, message, records }: SwimPacket, lane: SwimLane): void {
     switch (message.type) {
       case 'ping':
         this.#prober.onPing(from, message.seq, lane)
@@ -505,7 +505,7 @@ export class SwimCore {
   }
 }
 
-const asItIs: Share = (record) => record
+const asItIs: RecordInterner = (record) => record
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
 function checkMeta(meta: Uint8Array): void {

@@ -8,12 +8,12 @@ import type { Random } from '../../base/random.js'
 import { escapeControls } from '../../base/text/escape-controls.js'
 import type { Evidence, LinkEvent } from '../transport/index.js'
 import { addressOf } from './member.js'
-import type { Effect, Lane, Packet, PeerEvidence, SwimEvent } from './messages.js'
+import type { PeerEvidence, SwimEffect, SwimEvent, SwimLane, SwimPacket } from './messages.js'
 import { resolveSwimOptions, type SwimOptions } from './options.js'
-import { dated, type GoneTimes, goneTimesOf, type MemberSnapshot, rosterOf, stillRemembered } from './snapshot.js'
+import { type GoneTimes, goneTimesOf, type MemberSnapshot, rosterOf, stillRemembered, withGoneTimes } from './snapshot.js'
 import { decodePacket, encodePacket } from './swim-codec.js'
 import { type MemberView, SwimCore } from './swim-core.js'
-import type { Triage } from './tcp-triage.js'
+import type { TcpTriage } from './tcp-triage.js'
 import { traceOfEffect, traceOfReceived } from './trace.js'
 
 /** The part of `LinkPool` that SWIM uses. */
@@ -44,7 +44,7 @@ export interface SwimRunnerOptions {
   readonly links: SwimLinks
   /** If absent, all packets use links and only neighbours are probed. */
   readonly datagrams?: SwimDatagrams | undefined
-  readonly triage: Triage
+  readonly triage: TcpTriage
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -54,7 +54,7 @@ export interface SwimRunnerOptions {
 }
 
 /** The members and their states. Level-triggered: a `watch` event is a signal to read the state again. */
-export interface Membership {
+export interface SwimMembership {
   members(): MemberView[]
   member(node: string): MemberView | undefined
   /** Returns a function that unsubscribes. */
@@ -95,7 +95,7 @@ const farewellMs = 250
 const sleptMs = 5000
 
 /** Runs the SWIM core with a clock, links and datagrams. */
-export class SwimRunner implements Membership, AsyncDisposable {
+export class SwimRunner implements SwimMembership, AsyncDisposable {
   readonly core: SwimCore
   readonly #o: SwimRunnerOptions
   readonly #watchers = new Set<(event: SwimEvent) => void>()
@@ -174,7 +174,7 @@ export class SwimRunner implements Membership, AsyncDisposable {
   }
 
   snapshot(): MemberSnapshot {
-    const snapshot = dated(this.core.snapshot(), this.#gone, this.#o.clock.wallMs())
+    const snapshot = withGoneTimes(this.core.snapshot(), this.#gone, this.#o.clock.wallMs())
     this.#gone = goneTimesOf(snapshot)
     return snapshot
   }
@@ -225,15 +225,15 @@ export class SwimRunner implements Membership, AsyncDisposable {
     this.stop()
   }
 
-  #run(action: (nowMs: number) => readonly Effect[]): void {
+  #run(action: (nowMs: number) => readonly SwimEffect[]): void {
     if (this.#phase === 'running') this.#carry(action(this.#o.clock.now()))
   }
 
-  #receive(from: string, bytes: Uint8Array, lane: Lane): void {
+  #receive(from: string, bytes: Uint8Array, lane: SwimLane): void {
     this.#run((nowMs) => {
       this.#count.received++
       this.#count.receivedBytes += bytes.length
-      let packet: Packet
+      let packet: SwimPacket
       try {
         packet = decodePacket(bytes)
       } catch (error) {
@@ -256,12 +256,12 @@ export class SwimRunner implements Membership, AsyncDisposable {
     else if (event.type === 'missed' && event.evidence === 'refused') this.evidence(event.node, 'refused')
   }
 
-  #carry(effects: readonly Effect[]): void {
+  #carry(effects: readonly SwimEffect[]): void {
     for (const effect of effects) this.#carryOut(effect)
     this.#arm()
   }
 
-  #carryOut(effect: Effect): void {
+  #carryOut(effect: SwimEffect): void {
     const { logger, node } = this.#o
     if (debug.enabled) this.#trace(traceOfEffect(effect))
     switch (effect.type) {
@@ -330,7 +330,7 @@ export class SwimRunner implements Membership, AsyncDisposable {
     if (this.#sought.size > soughtMax && oldest !== undefined) this.#release(oldest)
   }
 
-  #send({ lane, address, packet }: Extract<Effect, { type: 'send' }>): void {
+  #send({ lane, address, packet }: Extract<SwimEffect, { type: 'send' }>): void {
     const bytes = encodePacket(packet)
     const { links, datagrams } = this.#o
     // Fall back to the link if the datagram cannot be sent, for example before a key is known.

@@ -2,13 +2,13 @@ import { connect } from 'node:net'
 import type { Clock } from '../../base/clock.js'
 import { parseHostPort } from '../../base/host-port.js'
 import { afterFairly, evidenceOf, foreignZone, nextAddressAfterMs } from '../transport/index.js'
-import type { Seen } from './member.js'
+import type { FailureEvidence } from './member.js'
 
 /** What trying to connect shows of a peer; never rejects. */
-export type Triage = (address: string, timeoutMs: number) => Promise<Seen | 'local'>
+export type TcpTriage = (address: string, timeoutMs: number) => Promise<FailureEvidence | 'local'>
 
 /** Opens and closes a TCP connection. Reports `accepting` or `refused` as the host responds, and `silent` on a timeout. */
-export function tcpTriage(clock: Clock): Triage {
+export function tcpTriage(clock: Clock): TcpTriage {
   return (address, timeoutMs) =>
     new Promise((resolve) => {
       const target = parseHostPort(address)
@@ -17,7 +17,7 @@ export function tcpTriage(clock: Clock): Triage {
         return
       }
       const socket = connect({ host: target.host, port: target.port, autoSelectFamilyAttemptTimeout: nextAddressAfterMs })
-      const finish = (saw: Seen | 'local'): void => {
+      const finish = (saw: FailureEvidence | 'local'): void => {
         cancel()
         socket.destroy()
         resolve(saw)
@@ -28,7 +28,7 @@ export function tcpTriage(clock: Clock): Triage {
     })
 }
 
-function asTriage(evidence: ReturnType<typeof evidenceOf>): Seen | 'local' {
+function asTriage(evidence: ReturnType<typeof evidenceOf>): FailureEvidence | 'local' {
   if (evidence === 'refused' || evidence === 'silent' || evidence === 'local') return evidence
   // A reset shows only that the host accepted the connection first.
   return evidence === 'reset' ? 'accepting' : 'local'

@@ -1,6 +1,6 @@
 /** The lines of `DEBUG=skein:swim`. Each function returns undefined for what is neither a probe nor a decision. Pure. */
-import type { Accusation, Seen } from './member.js'
-import type { Effect, Lane, Packet, SwimEvent, SwimMessage } from './messages.js'
+import type { Accusation, FailureEvidence } from './member.js'
+import type { SwimEffect, SwimEvent, SwimLane, SwimMessage, SwimPacket } from './messages.js'
 
 const decisions: Readonly<Record<SwimEvent['type'], string | undefined>> = {
   joined: 'has joined',
@@ -12,23 +12,23 @@ const decisions: Readonly<Record<SwimEvent['type'], string | undefined>> = {
   updated: undefined,
 }
 
-const observations: Readonly<Record<Seen, string>> = {
+const observations: Readonly<Record<FailureEvidence, string>> = {
   silent: 'got no response',
   accepting: 'connected but got no response',
   refused: 'was refused a connection',
 }
 
-export function traceOfEffect(effect: Effect): string | undefined {
+export function traceOfEffect(effect: SwimEffect): string | undefined {
   if (effect.type === 'send') return probeLine(effect.packet.message, `to ${effect.packet.to}`, effect.lane)
   if (effect.type === 'triage') return `dials ${effect.peer} at ${effect.address} to see whether it runs`
   return effect.type === 'event' ? decisionLine(effect.event) : undefined
 }
 
-export function traceOfReceived({ message, from }: Packet, lane: Lane): string | undefined {
+export function traceOfReceived({ message, from }: SwimPacket, lane: SwimLane): string | undefined {
   return probeLine(message, `from ${from}`, lane)
 }
 
-function probeLine(message: SwimMessage, direction: string, lane: Lane): string | undefined {
+function probeLine(message: SwimMessage, direction: string, lane: SwimLane): string | undefined {
   if (!('seq' in message)) return undefined
   const target = message.type === 'ping-req' ? ` for ${message.target}` : ''
   return `${message.type} ${message.seq}${target} ${direction} (${lane})`

@@ -4,7 +4,7 @@ import { type Identity, type LinkRole, mustRenew } from '../../protocol/security
 import { DuplicateIds, yieldsTo } from './duplicate-ids.js'
 import type { Link } from './link.js'
 import { LinkQuotas } from './link-quotas.js'
-import { Rivals } from './rivals.js'
+import { NodeIdConflicts } from './node-id-conflicts.js'
 
 export interface AdmissionDeps {
   readonly clock: Clock
@@ -22,8 +22,8 @@ export interface AdmissionDeps {
 const alwaysIn: ReadonlySet<LinkRole> = new Set(['manager', 'operator', 'newcomer'])
 
 /** Decides whether an authenticated peer gets a link. There must be capacity, and no other process may hold its node id. */
-export class Admission {
-  readonly rivals = new Rivals()
+export class LinkAdmission {
+  readonly rivals = new NodeIdConflicts()
   readonly #deps: AdmissionDeps
   readonly #quotas: LinkQuotas
   readonly #duplicates = new DuplicateIds()

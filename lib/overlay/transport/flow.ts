@@ -94,7 +94,7 @@ export class StreamReader {
 }
 
 /** The writing end of a stream: knows how much the reader will still take. */
-export class Outlet {
+export class StreamWriter {
   #creditBytes = windowBytes
   #waiting: Deferred<void> | undefined
 

@@ -14,7 +14,7 @@ export interface VersionRange {
 export type LinkPurpose = 'all' | 'bulk'
 
 /** The local end's inputs to the handshake. */
-export interface Self {
+export interface LocalEnd {
   /** Own node id; '' for a client. */
   readonly node: string
   /** The local role. An older certificate of the same node may have a different role. */
@@ -36,7 +36,7 @@ export interface Self {
   admit(identity: Identity, instance: string, version: number): SkeinError | undefined
 }
 
-export interface Established {
+export interface EstablishedHandshake {
   readonly type: 'established'
   readonly identity: Identity
   readonly version: number
@@ -46,9 +46,9 @@ export interface Established {
 }
 
 /** The messages to send, and the outcome if the handshake is over. `receive` must not be called after an outcome. */
-export interface Step {
+export interface HandshakeStep {
   readonly send: readonly Uint8Array[]
-  readonly outcome?: Established | { readonly type: 'failed'; readonly error: SkeinError }
+  readonly outcome?: EstablishedHandshake | { readonly type: 'failed'; readonly error: SkeinError }
 }
 
 /** The largest handshake message: a full certificate chain plus headroom. */
@@ -99,12 +99,12 @@ const aboutDuplicates: ReadonlySet<string> = new Set(['ERR_SKEIN_ALREADY_EXISTS'
  */
 export class Handshake {
   readonly #side: LinkSide
-  readonly #self: Self
+  readonly #self: LocalEnd
   #waitsFor: 'hello' | Message['type'] = 'hello'
   #version = wire.unagreedVersion
-  #established: Established | undefined
+  #established: EstablishedHandshake | undefined
 
-  constructor(side: LinkSide, self: Self) {
+  constructor(side: LinkSide, self: LocalEnd) {
     this.#side = side
     this.#self = self
   }
@@ -114,12 +114,12 @@ export class Handshake {
     return this.#version
   }
 
-  start(): Step {
+  start(): HandshakeStep {
     const { min, max } = this.#self.versions
     return { send: [Buffer.from([...magic, min, max])] }
   }
 
-  receive(payload: Uint8Array): Step {
+  receive(payload: Uint8Array): HandshakeStep {
     assert(this.#waitsFor !== 'refuse', 'nothing is received after the outcome')
     try {
       if (this.#waitsFor === 'hello') return this.#onHello(payload)
@@ -142,7 +142,7 @@ export class Handshake {
     }
   }
 
-  #onHello(payload: Uint8Array): Step {
+  #onHello(payload: Uint8Array): HandshakeStep {
     const ours = this.#self.versions
     const theirs = readHello(payload)
     const agreed = Math.min(ours.max, theirs.max)
@@ -157,20 +157,23 @@ export class Handshake {
     return this.#wait('answer', { type: 'claim', instance: process, chain: [...sent], purpose })
   }
 
-  #onClaim(theirs: Extract<Message, { type: 'claim' }>): Step {
+  #onClaim(theirs: Extract<Message, { type: 'claim' }>): HandshakeStep {
     const rejection = this.#meet(theirs, theirs.purpose)
     if (rejection !== undefined) return rejection
     const { instance: process, chain: sent } = this.#self
     return this.#wait('ready', { type: 'answer', instance: process, chain: [...sent] })
   }
 
-  #onAnswer(theirs: Extract<Message, { type: 'answer' }>): Step {
+  #onAnswer(theirs: Extract<Message, { type: 'answer' }>): HandshakeStep {
     const rejection = this.#meet(theirs, this.#self.purpose)
     return rejection ?? { send: [wire.encode({ type: 'ready' })], outcome: this.#known() }
   }
 
   /** Identifies and admits the other end. Returns a step only to refuse it. */
-  #meet(theirs: { readonly instance: string; readonly chain: readonly Uint8Array[] }, purpose: LinkPurpose): Step | undefined {
+  #meet(
+    theirs: { readonly instance: string; readonly chain: readonly Uint8Array[] },
+    purpose: LinkPurpose,
+  ): HandshakeStep | undefined {
     const { remote } = this.#self
     let identity: Identity
     try {
@@ -189,7 +192,7 @@ export class Handshake {
     return undefined
   }
 
-  #onRefuse({ code, message, detail, proof }: Extract<Message, { type: 'refuse' }>): Step {
+  #onRefuse({ code, message, detail, proof }: Extract<Message, { type: 'refuse' }>): HandshakeStep {
     const address = this.#self.remote
     const text = `${address} refused the connection: ${message}`
     if (fromAnybody.has(code) || this.#isAuthority(code, proof)) return failed(errorFromWire(code, text, detail, 'link'))
@@ -237,18 +240,18 @@ export class Handshake {
     return new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} is where ${node || role} lives now, not ${meant}`, { address })
   }
 
-  #known(): Established {
+  #known(): EstablishedHandshake {
     assert(this.#established !== undefined, 'both ends have met')
     return this.#established
   }
 
-  #wait(next: Message['type'], message?: Message): Step {
+  #wait(next: Message['type'], message?: Message): HandshakeStep {
     this.#waitsFor = next
     return { send: message === undefined ? [] : [wire.encode(message)] }
   }
 
   /** @param proof authenticates the rejection. Omit it for unauthenticated peers. */
-  #fail(error: SkeinError, forThem: SkeinError = error, proof?: Proof): Step {
+  #fail(error: SkeinError, forThem: SkeinError = error, proof?: Proof): HandshakeStep {
     this.#waitsFor = 'refuse'
     const rejection = { type: 'refuse', ...errorToWire(forThem), ...(proof && { proof }) }
     return { send: [wire.encode(rejection)], outcome: { type: 'failed', error } }
@@ -264,7 +267,7 @@ function readHello(payload: Uint8Array): VersionRange {
   return { min, max }
 }
 
-function failed(error: SkeinError): Step {
+function failed(error: SkeinError): HandshakeStep {
   return { send: [], outcome: { type: 'failed', error } }
 }
 

@@ -17,7 +17,7 @@ import {
 export type LinkFault = 'silent' | 'deaf' | 'mute' | 'refused'
 
 /** The wildcard name, which matches every peer without a fault of its own. */
-export const everybody = '*'
+export const anyPeer = '*'
 
 /** Makes a test connection and reports the result. */
 type Attempt<Saw> = (address: string, timeoutMs: number) => Promise<Saw>
@@ -55,7 +55,7 @@ export class LinkFaults {
   /** The fault of the first name that has one, or else the wildcard fault. */
   of(...names: readonly (string | undefined)[]): LinkFault | undefined {
     const own = names.find((name) => name !== undefined && this.#faults.has(name))
-    return this.#faults.get(own ?? everybody)
+    return this.#faults.get(own ?? anyPeer)
   }
 
   /** Wraps a transport with these faults. */

@@ -5,9 +5,9 @@ import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { SharedIntervals } from '../../base/async/shared-intervals.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { MessageChannel, RaftLane } from '../../base/wire/index.js'
-import type { Rivalry } from '../../model/nodes/duplicates.js'
+import type { NodeIdConflict } from '../../model/nodes/duplicates.js'
 import { type Identity, type LinkRole, type LinkSide, mustRenew, readCertificate } from '../../protocol/security/index.js'
-import { Admission } from './admission.js'
+import { LinkAdmission } from './admission.js'
 import { BulkLinks } from './bulk-links.js'
 import { ClientVerifier } from './client-verifier.js'
 import { renamedMark } from './duplicate-ids.js'
@@ -80,7 +80,7 @@ export class LinkPool implements AsyncDisposable {
   /** Every link that has not ended yet, in whatever state. */
   readonly #open = new Set<Link>()
   readonly #shaking = new Set<Link>()
-  readonly #admission: Admission
+  readonly #admission: LinkAdmission
   /** Links from peers without a certificate, oldest first. */
   readonly #newcomers = new Set<Link>()
   readonly #reconnectors = new Map<string, Reconnector>()
@@ -107,7 +107,7 @@ export class LinkPool implements AsyncDisposable {
     this.#options = resolveLinkOptions(options)
     const { clock, linksMax, isRenamed } = this.#options
     this.instance = (isRenamed ? renamedMark : '') + randomBytes(12).toString('hex')
-    this.#admission = new Admission({
+    this.#admission = new LinkAdmission({
       clock,
       linksMax,
       count: () => this.#open.size - this.#shaking.size,
@@ -168,7 +168,7 @@ export class LinkPool implements AsyncDisposable {
   }
 
   /** The nodes that two live processes have claimed here in the last minutes. */
-  get rivals(): readonly Rivalry[] {
+  get rivals(): readonly NodeIdConflict[] {
     return this.#admission.rivals.list(this.#options.clock.now())
   }
 

@@ -13,10 +13,10 @@ import {
   outdatedClient,
   type Trust,
 } from '../../protocol/security/index.js'
-import { type Established, Handshake, type LinkPurpose, type Self, type Step } from './handshake.js'
+import { type EstablishedHandshake, Handshake, type HandshakeStep, type LinkPurpose, type LocalEnd } from './handshake.js'
 import { afterFairly, evaluateSilence } from './lateness.js'
 import type { ResolvedLinkOptions } from './options.js'
-import { Outbox } from './outbox.js'
+import { LinkOutbox } from './outbox.js'
 import { type CallOptions, Rpc, type RpcHandlers, type RpcLink } from './rpc.js'
 import type { Connection, ConnectionEnd } from './transport.js'
 
@@ -84,12 +84,12 @@ const retireMs = 1000
 export class Link implements RpcLink {
   readonly #deps: LinkDeps
   readonly #handshake: Handshake
-  readonly #outbox: Outbox
+  readonly #outbox: LinkOutbox
   readonly #assembler = new FrameAssembler()
   readonly #rpc: Rpc
   readonly #ended = deferred<ConnectionEnd>()
   #state: 'shaking' | 'up' | 'down' = 'shaking'
-  #established: Established | undefined
+  #established: EstablishedHandshake | undefined
   #heardMs: number
   #upSinceMs = Number.POSITIVE_INFINITY
   /** The latest mark received and not yet acknowledged. */
@@ -110,7 +110,7 @@ export class Link implements RpcLink {
     this.#heardMs = options.clock.now()
     this.#usedMs = this.#heardMs
     this.#verifiedBy = host.credentials.state.trust
-    this.#outbox = new Outbox({
+    this.#outbox = new LinkOutbox({
       connection,
       nowMs: () => options.clock.now(),
       sendMark: (number) => this.#outbox.sendAtOnce(channels.control, numbered(markType, number)),
@@ -380,14 +380,14 @@ export class Link implements RpcLink {
     return this.identity.role === 'manager' || this.identity.role === 'worker'
   }
 
-  #take({ send, outcome }: Step): void {
+  #take({ send, outcome }: HandshakeStep): void {
     this.#outbox.version = this.#handshake.version
     for (const message of send) this.#outbox.sendAtOnce(channels.control, message)
     if (outcome?.type === 'failed') this.#failHandshake(outcome.error)
     if (outcome?.type === 'established') this.#goUp(outcome)
   }
 
-  #goUp(established: Established): void {
+  #goUp(established: EstablishedHandshake): void {
     const { rounds, events } = this.#deps
     this.#cancelTimer()
     this.#state = 'up'
@@ -466,7 +466,7 @@ export class Link implements RpcLink {
     this.#deps.events.fault(error)
   }
 
-  #known(): Established {
+  #known(): EstablishedHandshake {
     if (this.#established === undefined) throw new SkeinBug('a link is handed out only after its handshake')
     return this.#established
   }
@@ -478,7 +478,7 @@ function numbered(type: number, number: number): Uint8Array {
   return message
 }
 
-function selfOf({ host, options, instance, connection, side, purpose, meant }: LinkDeps): Self {
+function selfOf({ host, options, instance, connection, side, purpose, meant }: LinkDeps): LocalEnd {
   const { credentials } = host
   const { certificate, serverName } = connection
   const anchored = side === 'acceptor' && serverName !== undefined ? credentials.keyDesk?.chainFor(serverName) : undefined

@@ -10,8 +10,8 @@ import {
   type ConnectionEnd,
   type ConnectionUser,
   connectionRefused,
+  foreignClusterError,
   type Listener,
-  strange,
   type Transport,
 } from './transport.js'
 
@@ -30,7 +30,7 @@ type TlsInfo = Pick<Connection, 'certificate' | 'shown' | 'binding' | 'serverNam
  * An in-process network. Hosts are named by the host part of their addresses. A cut behaves like TCP over a dead path: data waits
  * without an error and arrives after healing.
  */
-export class Switchboard {
+export class MemoryNetwork {
   readonly clock: Clock
   readonly #cuts = new Set<string>()
   readonly #delaysMs = new Map<string, number>()
@@ -124,7 +124,7 @@ export class Switchboard {
             resolve(this.#connect(from, to, address, credentials, listener))
           else if (listener.credentials.lacksRecords())
             reject(new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} closed the connection`, { address }))
-          else reject(strange(address, credentials))
+          else reject(foreignClusterError(address, credentials))
         },
       }
       if (signal.aborted) return abort()
@@ -185,7 +185,7 @@ class MemoryConnection implements Connection {
   readonly binding: Uint8Array
   readonly serverName: string | undefined
   readonly ended: Promise<void>
-  readonly #switchboard: Switchboard
+  readonly #switchboard: MemoryNetwork
   #other!: MemoryConnection
   #user: ConnectionUser | undefined
   #finish!: () => void
@@ -197,7 +197,7 @@ class MemoryConnection implements Connection {
   #ended: ConnectionEnd | undefined
   bufferedBytes = 0
 
-  constructor(switchboard: Switchboard, host: string, remote: string, { certificate, shown, binding, serverName }: TlsInfo) {
+  constructor(switchboard: MemoryNetwork, host: string, remote: string, { certificate, shown, binding, serverName }: TlsInfo) {
     this.certificate = certificate
     this.shown = shown
     this.binding = binding

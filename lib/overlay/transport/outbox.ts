@@ -2,7 +2,7 @@ import { BoundedQueue } from '../../base/async/bounded-queue.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import { channels, framePayloadMaxBytes, framePieceMinBytes, framesOf, type LinkChannel } from '../../base/wire/index.js'
-import { Pace } from './pace.js'
+import { CongestionWindow } from './congestion-window.js'
 import type { Connection } from './transport.js'
 
 /** Queued frames go to the connection while it holds less than this, so that a raft frame never waits behind more. */
@@ -56,12 +56,12 @@ export interface OutboxDeps {
  * A link's send queue. Lossy, control and session frames go out at once. Raft appends and then ordered messages follow as the
  * connection has capacity.
  */
-export class Outbox {
+export class LinkOutbox {
   readonly #connection: Connection
   readonly #overrun: () => void
   readonly #nowMs: () => number
   readonly #sendMark: (number: number) => void
-  readonly #pace = new Pace()
+  readonly #pace = new CongestionWindow()
   readonly #appends = new Queue()
   readonly #ordered = new Queue()
   #capacityFreed: Deferred<void> | undefined

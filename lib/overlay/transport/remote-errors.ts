@@ -2,7 +2,7 @@ import { type ErrorCode, type ErrorDetail, messageOf, SkeinError } from '../../b
 import { firstReleaseOf } from '../../base/version.js'
 import { encode } from '../../base/wire/index.js'
 import { hasUpgradeAdvice, upgradeAdvice, upgradedDetail } from '../../model/legacy-text/errors.js'
-import { methods } from '../../protocol/contract/authorize.js'
+import { linkMethods } from '../../protocol/contract/authorize.js'
 
 /** An error as it travels. */
 export interface WireError {
@@ -27,7 +27,7 @@ export function errorFromWire(code: string, message: string, detail: unknown, me
   const text = message.slice(0, messageMaxChars)
   if (!codeForm.test(code)) return new SkeinError('ERR_SKEIN_REMOTE', text, { method })
   // The caller adds the hint, because the older release that sends this error does not.
-  const level = code === 'ERR_SKEIN_UNKNOWN_METHOD' && !hasUpgradeAdvice(text) ? methods.get(method)?.level : undefined
+  const level = code === 'ERR_SKEIN_UNKNOWN_METHOD' && !hasUpgradeAdvice(text) ? linkMethods.get(method)?.level : undefined
   if (level !== undefined)
     return new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', `${text}, which needs ${firstReleaseOf(level)}; ${upgradeAdvice}`, {
       method,

@@ -3,11 +3,11 @@ import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { badMessage, countValues } from '../../base/wire/index.js'
-import { isControl, laneOf, methods } from '../../protocol/contract/authorize.js'
+import { isControl, laneOf, linkMethods } from '../../protocol/contract/authorize.js'
 import type { CallLane } from '../../protocol/contract/call.js'
 import type { Identity, LinkRole, LinkSide } from '../../protocol/security/index.js'
 import { CallBudget } from './call-budget.js'
-import { Outlet, StreamReader } from './flow.js'
+import { StreamReader, StreamWriter } from './flow.js'
 import { afterFairly, noResponseError } from './lateness.js'
 import { errorFromWire, errorToWire } from './remote-errors.js'
 import { type CallMode, decodeRpc, encodeRpc, headOfCall, isResult, type RpcMessage } from './rpc-messages.js'
@@ -95,7 +95,7 @@ interface Outgoing {
   /** Settles a `call` or `up`. A `stream` reports its outcome through its inlet. */
   readonly result: Deferred<unknown>
   readonly inlet: StreamReader | undefined
-  readonly outlet: Outlet | undefined
+  readonly outlet: StreamWriter | undefined
   /** Stops timers and listeners. */
   release(): void
 }
@@ -108,7 +108,7 @@ interface Incoming {
   readonly channel: CallChannel
   readonly abort: AbortController
   readonly inlet: StreamReader | undefined
-  readonly outlet: Outlet | undefined
+  readonly outlet: StreamWriter | undefined
   /** The caller cancelled or the link closed, so the result is discarded. */
   isDropped: boolean
 }
@@ -216,7 +216,7 @@ export class Rpc {
     { signal, deadlineMs }: CallOptions = {},
   ): Promise<unknown> {
     const { id, result, outlet } = this.#begin('up', method, params, { signal, deadlineMs })
-    this.#upload(id, outlet as Outlet, chunks).catch((error: unknown) => {
+    this.#upload(id, outlet as StreamWriter, chunks).catch((error: unknown) => {
       this.#giveUp(id, error)
     })
     return result.promise
@@ -335,7 +335,7 @@ export class Rpc {
       itemValuesMax,
       result: deferred<unknown>(),
       inlet: mode === 'stream' ? new StreamReader((grantedBytes) => this.#grant(id, grantedBytes)) : undefined,
-      outlet: mode === 'up' ? new Outlet() : undefined,
+      outlet: mode === 'up' ? new StreamWriter() : undefined,
       release: () => {
         cancelTimer?.()
         signal?.removeEventListener('abort', onAbort)
@@ -345,11 +345,11 @@ export class Rpc {
     if (mode !== 'call') outgoing.result.promise.catch(() => undefined)
     this.#outgoing.set(id, outgoing)
     this.#outgoingBudget.take(lane)
-    if (mode === 'stream' && methods.get(method)?.isBulk) outgoing.inlet?.widen()
+    if (mode === 'stream' && linkMethods.get(method)?.isBulk) outgoing.inlet?.widen()
     return outgoing
   }
 
-  async #upload(id: number, outlet: Outlet, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  async #upload(id: number, outlet: StreamWriter, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     for await (const chunk of chunks) {
       for (let start = 0; start < chunk.length; start += chunkMaxBytes) {
         await outlet.ready()
@@ -402,12 +402,12 @@ export class Rpc {
       channel,
       abort: new AbortController(),
       inlet: mode === 'up' ? new StreamReader((grantedBytes) => this.#grant(id, grantedBytes)) : undefined,
-      outlet: mode === 'stream' ? new Outlet() : undefined,
+      outlet: mode === 'stream' ? new StreamWriter() : undefined,
       isDropped: false,
     }
     this.#incoming.set(id, call)
     this.#served.take(lane)
-    if (mode === 'up' && methods.get(method)?.isBulk) call.inlet?.widen()
+    if (mode === 'up' && linkMethods.get(method)?.isBulk) call.inlet?.widen()
     this.#incomingBytes += sizeBytes
     const context = new CallContext(link, call, deadlineMs === 0 ? undefined : deadlineMs)
     void this.#run(id, call, method, () => handler(params, context))
@@ -441,7 +441,7 @@ export class Rpc {
     }
   }
 
-  async #sendItems(id: number, outlet: Outlet, items: AsyncIterable<unknown>, signal: AbortSignal): Promise<void> {
+  async #sendItems(id: number, outlet: StreamWriter, items: AsyncIterable<unknown>, signal: AbortSignal): Promise<void> {
     const iterator = items[Symbol.asyncIterator]()
     let over = false
     // Stop the source explicitly, because it may ignore the signal. Its result no longer matters.
@@ -470,7 +470,7 @@ export class Rpc {
     }
   }
 
-  #sendItem(id: number, outlet: Outlet, value: unknown): void {
+  #sendItem(id: number, outlet: StreamWriter, value: unknown): void {
     const bytes = encodeRpc({ type: 'item', id, value })
     outlet.spend(bytes.length)
     this.#deps.send(bytes, 'always', 'rpc')
@@ -501,7 +501,7 @@ export class Rpc {
     if (this.#closed === undefined) this.#deps.send(encodeRpc(message), 'always', channel)
   }
 
-  #flowOf(id: number): { readonly inlet?: StreamReader | undefined; readonly outlet?: Outlet | undefined } | undefined {
+  #flowOf(id: number): { readonly inlet?: StreamReader | undefined; readonly outlet?: StreamWriter | undefined } | undefined {
     return this.#isOurs(id) ? this.#outgoing.get(id) : this.#incoming.get(id)
   }
 

@@ -86,7 +86,7 @@ export interface Transport {
 }
 
 /** The error for a listener that rejects our server name, which means that it has none of our cluster's roots. */
-export function strange(
+export function foreignClusterError(
   address: string,
   { cluster, serverName, role }: Credentials,
   cause?: unknown,

@@ -11,7 +11,7 @@ import { type Credentials, strangersContext, tlsOptions } from '../../protocol/s
 import { nextAddressAfterMs, parseAddress, parseListen } from './addresses.js'
 import { afterFairly, stalledAfterConnect } from './lateness.js'
 import { cannotDial, checkRuntime } from './runtime.js'
-import { type Connection, type Diversion, type Listener, strange, type Transport } from './transport.js'
+import { type Connection, type Diversion, foreignClusterError, type Listener, type Transport } from './transport.js'
 import { WsConnection } from './ws-connection.js'
 import { foreignZone } from './zones.js'
 
@@ -85,7 +85,7 @@ export class WsTransport implements Transport {
       // This listener stays after an abort: terminating a socket that is still connecting reports an error once more.
       const onError = (cause: Error): void => {
         signal.removeEventListener('abort', onAbort)
-        reject(isStrange(cause) ? strange(target, credentials, cause) : unreachable(target, cause))
+        reject(isStrange(cause) ? foreignClusterError(target, credentials, cause) : unreachable(target, cause))
       }
       socket.on('error', onError)
     })

@@ -64,7 +64,7 @@ export function routedInstead(
 }
 
 /** Documentation addresses (RFC 5737, RFC 3849). Looking them up finds the default route. */
-export const anywhere = ['192.0.2.1', '2001:db8::1']
+export const defaultRouteTargets = ['192.0.2.1', '2001:db8::1']
 
 /** Whether the host has several IPv4 addresses that others might dial, as a container on two networks does. */
 export function hasSeveralNetworks(interfaces: readonly InterfaceAddress[]): boolean {
@@ -138,7 +138,7 @@ export function chooseByRoute(
 const restMs = 30_000
 
 /** Debounces address changes: a new address must be seen twice in a row, and `restMs` must have passed. */
-export class AddressCore {
+export class AddressDebouncer {
   /** The address advertised last. */
   #advertised: string
   /** The address seen at the previous check; '' if there was none. */

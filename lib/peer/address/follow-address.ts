@@ -7,9 +7,9 @@ import type { Logger } from '../../base/logger.js'
 import { type InterfaceAddress, isAnywhere, parseAddress } from '../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import {
-  AddressCore,
-  anywhere,
+  AddressDebouncer,
   chooseByRoute,
+  defaultRouteTargets,
   findAddress,
   hasAddress,
   hostsOf,
@@ -48,7 +48,7 @@ const routesMax = 8
 export function followAddress(deps: AddressDeps): void {
   const { bound, advertise, advertised, clock, logger, signal } = deps
   if (bound === '' || advertise !== undefined || !isAnywhere(bound) || signal.aborted) return
-  const core = new AddressCore(advertised)
+  const core = new AddressDebouncer(advertised)
   let isChecking = false
   const check = async (): Promise<void> => {
     const address = await findNow(deps, core.advertised)
@@ -93,5 +93,5 @@ async function findNow(
   if (!hasChoice || hosts[0] === undefined) return choice.address
   // Usually one look-up settles it.
   if ((await sourceTo(hosts[0])) === parseAddress(choice.address).host) return choice.address
-  return routedInstead(choice.address, await sourcesTo(hosts), await sourcesTo(anywhere), addresses)
+  return routedInstead(choice.address, await sourcesTo(hosts), await sourcesTo(defaultRouteTargets), addresses)
 }

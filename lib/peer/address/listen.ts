@@ -13,7 +13,7 @@ import {
   parseListen,
 } from '../../overlay/transport/index.js'
 import { trustCall } from '../keys/trust-follower.js'
-import { anywhere, chooseByRoute, hostsOf, listeningInterfaces } from './choose-address.js'
+import { chooseByRoute, defaultRouteTargets, hostsOf, listeningInterfaces } from './choose-address.js'
 
 export interface ListenOptions {
   /** The `listen` option; undefined if it was not given. */
@@ -25,7 +25,7 @@ export interface ListenOptions {
 }
 
 /** The `listen` value of a peer that only dials out. */
-export const nowhere = 'none'
+export const listenNone = 'none'
 
 /**
  * Opens a link pool that accepts connections at `listen`.
@@ -33,7 +33,7 @@ export const nowhere = 'none'
  */
 export async function openPool(listen: string, role: NodeRole, host: LinkHost, inputOptions: LinkOptions): Promise<LinkPool> {
   const options = { lastingCalls: new Set([trustCall]), ...inputOptions }
-  if (listen !== nowhere)
+  if (listen !== listenNone)
     return await LinkPool.listen(host, { ...options, listen }).catch((error: Error) => {
       // `[::]` means both families, which on a kernel without IPv6 leaves IPv4.
       if (!listen.startsWith('[::]:') || (error.cause as NodeJS.ErrnoException | undefined)?.code !== 'EAFNOSUPPORT') throw error
@@ -71,7 +71,11 @@ export async function advertisedAddress(
   if (advertise !== undefined || !isAnywhere(bound)) return first
   const sources = await Promise.all(hostsOf(others).map(sourceTo))
   const retained = sources.filter((each) => each === parseHostPort(last)?.host)
-  const choice = chooseByRoute([...retained, ...sources, ...(await Promise.all(anywhere.map(sourceTo)))], bound, interfaces)
+  const choice = chooseByRoute(
+    [...retained, ...sources, ...(await Promise.all(defaultRouteTargets.map(sourceTo)))],
+    bound,
+    interfaces,
+  )
   return choice.state === 'found' ? choice.address : first
 }
 

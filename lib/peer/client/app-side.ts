@@ -13,7 +13,7 @@ import type { Client, Cluster } from '../../protocol/contract/cluster.js'
 import { type ApiDeps, apiOver, NamespaceApis } from './namespace-apis.js'
 
 /** What a peer tells the holders of all namespaces. See `Coordinator`. */
-export interface Holders {
+export interface LeaseHolders {
   readonly hasLeaderWork: boolean
   leadsIn(term: number | undefined): void
   managerLost(): void
@@ -27,7 +27,7 @@ export interface Holders {
 const finishMs = 1_000
 const pollIntervalMs = 5
 
-export class AppSide implements Holders {
+export class AppSide implements LeaseHolders {
   readonly api: Cluster & Replication
   readonly onLeader: Coordinator['onLeader']
   readonly #coordinator: Coordinator

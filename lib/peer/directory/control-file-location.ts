@@ -7,9 +7,9 @@ import { existsSync } from 'node:fs'
 import { lstat, mkdtemp, readdir, readFile, readlink, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { rename } from '../../base/storage/busy-files.js'
-import { lifetimes } from '../../protocol/security/index.js'
+import { certificateLifetimes } from '../../protocol/security/index.js'
 import { isTmpfs, sharedMemory } from '../../runtime/drivers/process/task-files.js'
-import { type StateDir, unusable } from './state-dir.js'
+import { type StateDir, unusableDirError } from './state-dir.js'
 
 const controlFile = 'control.json'
 const memoryPrefix = 'skein-control-'
@@ -38,7 +38,7 @@ export async function writeControlFile(dir: StateDir, url: string, location: 'di
     }
     if (before !== undefined) await rm(before, { recursive: true, force: true })
   } catch (cause) {
-    throw unusable(dir, cause)
+    throw unusableDirError(dir, cause)
   }
 }
 
@@ -61,7 +61,7 @@ export async function removeOpenControlFile(dir: Pick<StateDir, 'path'>): Promis
     const found = await lstat(file).catch(() => undefined) // no such file
     if (found?.isFile() === true) await rm(file, { force: true })
   } catch (cause) {
-    throw unusable(dir, cause)
+    throw unusableDirError(dir, cause)
   }
 }
 
@@ -79,7 +79,7 @@ async function removeEnded(): Promise<void> {
     const memory = join(sharedMemory, name)
     try {
       const { mtimeMs } = await stat(memory)
-      if (Date.now() > mtimeMs + lifetimes.clientMs) await rm(memory, { recursive: true, force: true })
+      if (Date.now() > mtimeMs + certificateLifetimes.clientMs) await rm(memory, { recursive: true, force: true })
     } catch {
       // Another peer removed the directory first, or it belongs to another user.
     }

@@ -1,7 +1,7 @@
 import type { Storage } from '../../base/storage/index.js'
 
 /** A view of `storage` whose `close` does nothing. The peer closes the real storage after all its users have stopped. */
-export function shared(storage: Storage): Storage {
+export function sharedStorage(storage: Storage): Storage {
   return {
     get: (key) => storage.get(key),
     range: (range) => storage.range(range),

@@ -83,7 +83,7 @@ export async function openStateDir(path: string): Promise<StateDir> {
     await makeDirectories(resolve(path))
     await access(path, constants.R_OK | constants.W_OK | constants.X_OK)
   } catch (cause) {
-    throw unusable({ path }, cause)
+    throw unusableDirError({ path }, cause)
   }
   return stateDirAt(path)
 }
@@ -108,7 +108,7 @@ export async function readIdentity(dir: StateDir): Promise<StoredIdentity | unde
     text = await readFile(file, 'utf8')
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw unusable(dir, error)
+    throw unusableDirError(dir, error)
   }
   try {
     const identity = v.parse(identitySchema, JSON.parse(text))
@@ -131,7 +131,7 @@ export async function writeIdentity(dir: StateDir, identity: StoredIdentity): Pr
     const stored = { ...identity, format: writeFormat(identity.format) }
     await writeFileAtomic(join(dir.path, 'identity.json'), `${JSON.stringify(stored, undefined, 2)}\n`)
   } catch (cause) {
-    throw unusable(dir, cause)
+    throw unusableDirError(dir, cause)
   }
 }
 
@@ -161,7 +161,7 @@ export async function removeRaftDir(dir: StateDir): Promise<void> {
   try {
     await rm(dir.raft, { recursive: true, force: true })
   } catch (cause) {
-    throw unusable(dir, cause)
+    throw unusableDirError(dir, cause)
   }
 }
 
@@ -186,7 +186,7 @@ async function makeDirectory(path: string): Promise<void> {
 }
 
 /** Wraps a file system error with the directory's path and a hint. */
-export function unusable({ path }: Pick<StateDir, 'path'>, cause: unknown): SkeinError {
+export function unusableDirError({ path }: Pick<StateDir, 'path'>, cause: unknown): SkeinError {
   const advice = otherOwnerAdvice(path, cause) ?? 'give a directory this user can write, or make this one writable'
   const message = `dir ${path}: ${messageOf(cause)}; ${advice}`
   return diskFull(path, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', message, { dir: path }, { cause })

@@ -5,7 +5,7 @@
  */
 import type { Clock } from '../../base/clock.js'
 import { parseTaskId, type Task } from '../../model/tasks/task.js'
-import type { Gossip, Table, TableRow } from '../../overlay/gossip/index.js'
+import type { Gossip, GossipTable, TableRow } from '../../overlay/gossip/index.js'
 import {
   type BundleRow,
   bundleTable,
@@ -36,8 +36,8 @@ interface Bundle {
 }
 
 export class EndpointTable {
-  readonly #singles: Table<EndpointRow>
-  readonly #bundles: Table<BundleRow>
+  readonly #singles: GossipTable<EndpointRow>
+  readonly #bundles: GossipTable<BundleRow>
   readonly #clock: Clock
   /** This node's tasks without ports, by where their endpoints stand. */
   readonly #ownSingles = new Set<string>()

@@ -13,12 +13,12 @@ import {
   byServiceAndSlot,
   type CachedEndpointRow,
   type Catalog,
-  differences,
+  diffEndpoints,
   endpointKey,
   endpointsOf,
 } from '../../runtime/discovery/index.js'
 import { Announcements } from './announcements.js'
-import type { NetworkGossip, RowRef } from './network-gossip.js'
+import type { EndpointRowRef, NetworkGossip } from './network-gossip.js'
 
 /** Changed tasks tracked for a slow watcher. Beyond this number the watcher compares all endpoints. */
 const changedMax = 1_024
@@ -104,7 +104,7 @@ export class PeerEndpoints implements Endpoints {
     let woken = deferred()
     const wake = (): void => woken.resolve()
     // Tasks that may have changed since the last yield.
-    let changed: Map<string, RowRef> | 'all' = 'all'
+    let changed: Map<string, EndpointRowRef> | 'all' = 'all'
     const unobserve = this.#networks.observe((row) => {
       if (row === undefined || (changed !== 'all' && changed.size >= changedMax)) changed = 'all'
       else if (changed !== 'all') changed.set(endpointKey(row.owner, row.task), row)
@@ -142,8 +142,12 @@ export class PeerEndpoints implements Endpoints {
     }
   }
 
-  #changesOf(changed: ReadonlyMap<string, RowRef> | 'all', reported: Map<string, Endpoint>, filter: Filter): EndpointChange[] {
-    if (changed === 'all') return differences(reported, this.listAmong(filter), reported)
+  #changesOf(
+    changed: ReadonlyMap<string, EndpointRowRef> | 'all',
+    reported: Map<string, Endpoint>,
+    filter: Filter,
+  ): EndpointChange[] {
+    if (changed === 'all') return diffEndpoints(reported, this.listAmong(filter), reported)
     const rows = [...changed.values()].flatMap((row) => [...this.#networks.rowsOf(row, filter.withPorts)])
     if (rows.some(({ value }) => value.isFailing)) return this.#changesOf('all', reported, filter)
     const reportedSubset = new Map<string, Endpoint>()
@@ -151,6 +155,6 @@ export class PeerEndpoints implements Endpoints {
       const prev = reported.get(key)
       if (prev !== undefined) reportedSubset.set(key, prev)
     }
-    return differences(reported, this.#endpointsOf(rows, filter), reportedSubset)
+    return diffEndpoints(reported, this.#endpointsOf(rows, filter), reportedSubset)
   }
 }

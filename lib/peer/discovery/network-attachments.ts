@@ -1,27 +1,27 @@
 /** Tracks which nodes belong to which networks, incrementally from a manager's replicated tables. */
 import { isTerminal, type Task } from '../../model/tasks/task.js'
-import type { View } from '../../protocol/store/view.js'
-import type { Change } from '../../protocol/store/watch/changes.js'
+import type { StoreView } from '../../protocol/store/view.js'
+import type { RecordChange } from '../../protocol/store/watch/changes.js'
 
 type Networks = readonly { readonly id: string }[]
 
 /** The clock and time window for `hasLeftLately`. */
-export interface Lately {
+export interface RecentWindow {
   nowMs(): number
   readonly forMs: number
 }
 
 /** A node belongs to a network exactly while it is assigned an unfinished task on that network. */
-export class Attachments {
+export class NetworkAttachments {
   /** The networks of each attached task, by handle. They outlive its spec, which may be deleted together with the task. */
   readonly #byTask = new Map<number, Networks>()
   /** Network → node → number of tasks. */
   readonly #counts = new Map<string, Map<string, number>>()
   /** Network and node → when the node left, oldest first. Entries expire after `lately.forMs`. */
   readonly #partings = new Map<string, number>()
-  readonly #lately: Lately
+  readonly #lately: RecentWindow
 
-  constructor(lately: Lately) {
+  constructor(lately: RecentWindow) {
     this.#lately = lately
   }
 
@@ -46,7 +46,7 @@ export class Attachments {
   }
 
   /** Rebuilds the index from `view`. */
-  reset(view: View): void {
+  reset(view: StoreView): void {
     this.#byTask.clear()
     this.#counts.clear()
     this.#partings.clear()
@@ -54,7 +54,7 @@ export class Attachments {
   }
 
   /** Applies the changes. Returns true if a node joined or left a network. */
-  follow(view: View, changes: readonly Change[]): boolean {
+  follow(view: StoreView, changes: readonly RecordChange[]): boolean {
     let hasChanged = false
     for (const change of changes) {
       if (change.kind !== 'task') continue
@@ -63,7 +63,7 @@ export class Attachments {
     return hasChanged
   }
 
-  #put(view: View, { handle, node, observed, service, specVersion }: Task, exists: boolean): boolean {
+  #put(view: StoreView, { handle, node, observed, service, specVersion }: Task, exists: boolean): boolean {
     const was = this.#byTask.get(handle)
     // A task's node and spec never change, so its attachment can only appear or disappear.
     if (node === undefined || (was !== undefined) === (exists && !isTerminal(observed))) return false

@@ -16,7 +16,7 @@ import type { Store } from '../../protocol/store/index.js'
 import type { CachedEndpointRow } from '../../runtime/discovery/index.js'
 import type { PeerMembership } from '../membership/peer-membership.js'
 import { EndpointTable } from './endpoint-table.js'
-import { Attachments } from './network-attachments.js'
+import { NetworkAttachments } from './network-attachments.js'
 import type { EndpointSink } from './own-endpoints.js'
 
 export interface NetworkGossipOptions {
@@ -30,7 +30,7 @@ export interface NetworkGossipOptions {
 }
 
 /** Identifies the rows of one task on one node, across networks. */
-export interface RowRef {
+export interface EndpointRowRef {
   readonly owner: string
   readonly task: string
 }
@@ -44,7 +44,7 @@ interface Joined {
 /** What a manager knows from raft. */
 interface Authority {
   readonly store: Pick<Store, 'view' | 'onChange'>
-  readonly attachments: Attachments
+  readonly attachments: NetworkAttachments
   isLeading(): boolean
 }
 
@@ -69,7 +69,7 @@ export class NetworkGossip implements EndpointSink {
   readonly #o: NetworkGossipOptions
   /** By network id. */
   readonly #joined = new Map<string, Joined>()
-  readonly #observers = new Set<(row: RowRef | undefined) => void>()
+  readonly #observers = new Set<(row: EndpointRowRef | undefined) => void>()
   /** The states of owners that failed, left or were removed. */
   readonly #ownerStates = new Map<string, OwnerState>()
   readonly #removed = new Set<string>()
@@ -128,7 +128,7 @@ export class NetworkGossip implements EndpointSink {
    */
   followStore(store: Authority['store'], isLeading: () => boolean): () => void {
     const lately = { nowMs: () => this.#o.clock.now(), forMs: lingerMs }
-    const authority: Authority = { store, attachments: new Attachments(lately), isLeading }
+    const authority: Authority = { store, attachments: new NetworkAttachments(lately), isLeading }
     this.#authority = authority
     const reset = (): void => {
       authority.attachments.reset(store.view())
@@ -236,7 +236,7 @@ export class NetworkGossip implements EndpointSink {
   }
 
   /** The rows of one task on one node, at most one for each network. */
-  *rowsOf({ owner, task }: RowRef, withPorts = false): Generator<CachedEndpointRow, void> {
+  *rowsOf({ owner, task }: EndpointRowRef, withPorts = false): Generator<CachedEndpointRow, void> {
     for (const { ref, table } of this.#joined.values()) {
       const value = table.get(owner, task, withPorts)
       if (value !== undefined && this.#isPresent(ref, owner)) yield { network: ref, owner, task, value }
@@ -258,7 +258,7 @@ export class NetworkGossip implements EndpointSink {
    * Calls back when `rows` or `isUsable` may have changed, naming the task if only one is affected. Returns an unsubscribe
    * function.
    */
-  observe(changed: (row: RowRef | undefined) => void): () => void {
+  observe(changed: (row: EndpointRowRef | undefined) => void): () => void {
     this.#observers.add(changed)
     return () => this.#observers.delete(changed)
   }
@@ -424,7 +424,7 @@ export class NetworkGossip implements EndpointSink {
     if (task.node !== undefined && this.#observers.size > 0) this.#notify({ owner: task.node, task: taskId(task) })
   }
 
-  #notify(row?: RowRef): void {
+  #notify(row?: EndpointRowRef): void {
     for (const observer of this.#observers) observer(row)
   }
 }

@@ -5,7 +5,7 @@ import { isTerminal } from '../../model/tasks/task.js'
 import type { NetworkRef } from '../../model/traffic/network.js'
 import { type EndpointRow, endpointRowOf, hostOf } from '../../protocol/contract/peers/endpoint-rows.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
-import type { TaskWitness } from '../../runtime/agent/index.js'
+import type { TaskStateListener } from '../../runtime/agent/index.js'
 
 /** Receives the resulting changes. */
 export interface EndpointSink {
@@ -18,7 +18,7 @@ export interface EndpointSink {
 }
 
 /** A node belongs to a network exactly while it has an unfinished task on that network. */
-export class OwnEndpoints implements TaskWitness {
+export class OwnEndpoints implements TaskStateListener {
   readonly #sink: EndpointSink
   /** host:port that this peer advertises. */
   #address: string

@@ -1,6 +1,6 @@
 /** Tracks what blocks a founding: unreachable peers, and peers with a different `expect`. Pure. */
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
-import type { Attendee } from './paxos.js'
+import type { PaxosParticipant } from './paxos.js'
 
 /** How long a peer with a different `expect` is remembered after its last message. */
 const rememberMs = 5_000
@@ -62,7 +62,7 @@ export class FoundingBlockers {
    * Returns an error once at least half of the participants have had a different `expect` for `waitMaxMs`. If the majority
    * agrees with this peer, the others give up instead.
    */
-  hopeless(present: readonly Attendee[], nowMs: number): SkeinError<'ERR_SKEIN_INVALID_OPTION'> | undefined {
+  hopeless(present: readonly PaxosParticipant[], nowMs: number): SkeinError<'ERR_SKEIN_INVALID_OPTION'> | undefined {
     for (const [address, { atMs }] of this.#otherNumbers) if (nowMs - atMs > rememberMs) this.#otherNumbers.delete(address)
     if (this.#otherNumbers.size < present.length) {
       this.#outnumberedSinceMs = undefined
@@ -76,7 +76,7 @@ export class FoundingBlockers {
   }
 
   /** Names the participants that respond at some address, but not at the one that they advertise. Undefined if there is none. */
-  wrongAddresses(present: readonly Attendee[]): string | undefined {
+  wrongAddresses(present: readonly PaxosParticipant[]): string | undefined {
     const reached = new Set(this.#responders.values())
     const own = present.find(({ name }) => name === this.#name)
     const wrong = present.flatMap(({ id, name, address }) => {
@@ -89,12 +89,12 @@ export class FoundingBlockers {
   }
 
   /** One line that lists the present participants, the known addresses of missing ones, and wrong addresses. */
-  describe(present: readonly Attendee[]): string {
+  describe(present: readonly PaxosParticipant[]): string {
     const wrong = this.wrongAddresses(present)
     return this.#attendance(present) + (wrong === undefined ? '' : `; but ${wrong}`)
   }
 
-  #attendance(present: readonly Attendee[]): string {
+  #attendance(present: readonly PaxosParticipant[]): string {
     const names = present.map(({ name }) => (name === this.#name ? `${name} (this peer)` : name))
     const here = `${present.length} of ${this.#expect} here: ${names.join(', ')}`
     const addresses = new Set(present.map(({ address }) => address))

@@ -10,11 +10,12 @@ import { settlesWithin } from '../../base/pause.js'
 import { type Random, randomBelow } from '../../base/random.js'
 import { clientPool } from '../../control/client/connection/client-pool.js'
 import type { SeedResolver } from '../../control/client/connection/seeds.js'
-import type { Triage } from '../../overlay/swim/index.js'
+import type { TcpTriage } from '../../overlay/swim/index.js'
 import { evidenceOf, type LinkPool, type Transport } from '../../overlay/transport/index.js'
 import {
   Credentials,
   type CredentialsState,
+  certificateLifetimes,
   checkSecret,
   foundAccess,
   foundingRoot,
@@ -22,17 +23,16 @@ import {
   issueFrom,
   type JoinToken,
   type KeyPair,
-  lifetimes,
   secretsEqual,
   serialBytes,
   trustOfToken,
 } from '../../protocol/security/index.js'
 import { expectMismatchMessage, FoundingBlockers } from './blockers.js'
 import {
-  type Beginning,
+  type FounderInfo,
+  type InitialClusterState,
   type MeetRequest,
   type MeetResponse,
-  type Person,
   packBeginning,
   packMemory,
   readBeginning,
@@ -40,8 +40,8 @@ import {
   readMeetResponse,
   readMemory,
 } from './founding-messages.js'
-import { type Attendee, type Decision, type Effects, FoundingCore, type Question } from './paxos.js'
-import { type ProbeResult, Probes, unreachableMs } from './probes.js'
+import { FoundingCore, type PaxosDecision, type PaxosEffects, type PaxosParticipant, type PaxosRequest } from './paxos.js'
+import { type JoinProbeResult, JoinProbes, unreachableMs } from './probes.js'
 
 /** A join token that includes the seed of the founding root. */
 export type FoundingToken = JoinToken & { readonly seed: Uint8Array }
@@ -50,7 +50,7 @@ export interface BootstrapDeps {
   readonly token: FoundingToken
   /** The number of founders. */
   readonly expect: number
-  readonly self: Person
+  readonly self: FounderInfo
   readonly seeds: SeedResolver
   /** Paxos state saved by a previous run. */
   readonly memory: Uint8Array | undefined
@@ -58,7 +58,7 @@ export interface BootstrapDeps {
   save(memory: Uint8Array): Promise<void>
   /** Default: WebSocket. */
   readonly transport?: Transport | undefined
-  readonly triage: Triage
+  readonly triage: TcpTriage
   readonly clock: Clock
   /** Must not be guessable. */
   readonly random: Random
@@ -68,7 +68,7 @@ export interface BootstrapDeps {
 
 /** How the founding ended for this process: it learned the initial state, or the cluster already exists. */
 export type BootstrapEnd =
-  | { readonly type: 'decided'; readonly beginning: Beginning }
+  | { readonly type: 'decided'; readonly beginning: InitialClusterState }
   /** The cluster exists. Its members may be at these addresses or at those in the join string. */
   | { readonly type: 'founded'; readonly addresses: readonly string[] }
 
@@ -84,16 +84,16 @@ export class Bootstrap {
   readonly #deps: BootstrapDeps
   readonly #core: FoundingCore<Uint8Array>
   readonly #pool: LinkPool
-  readonly #people = new Map<string, Person>()
+  readonly #people = new Map<string, FounderInfo>()
   /** Current and past addresses of participants. */
   readonly #addresses = new Set<string>()
   readonly #pending = new Set<string>()
-  readonly #probes = new Probes()
+  readonly #probes = new JoinProbes()
   /** The probes in progress, by address. */
   readonly #probing = new Map<string, Promise<void>>()
   #isOver = false
   readonly #blockers: FoundingBlockers
-  readonly #end: Deferred<Decision<Uint8Array>> = deferred<Decision<Uint8Array>>()
+  readonly #end: Deferred<PaxosDecision<Uint8Array>> = deferred<PaxosDecision<Uint8Array>>()
   #saving: Promise<void> = Promise.resolve()
   #nextRound: Deferred<void> = deferred()
 
@@ -123,7 +123,7 @@ export class Bootstrap {
     return this.#blockers.wrongAddresses(this.#core.present(this.#deps.clock.now()))
   }
 
-  /** See `Probes.skipped`. */
+  /** See `JoinProbes.skipped`. */
   get skipped(): readonly string[] {
     return this.#probes.skipped
   }
@@ -203,7 +203,7 @@ export class Bootstrap {
     })
   }
 
-  #rejectSameName({ id, name, address }: Person): void {
+  #rejectSameName({ id, name, address }: FounderInfo): void {
     const { self } = this.#deps
     if (id === self.id || name !== self.name) return
     const message = `name: two founders are named ${name} (${self.address} and ${address}); give each its own name`
@@ -240,7 +240,7 @@ export class Bootstrap {
     await hello
   }
 
-  #saw(address: string, result: ProbeResult): void {
+  #saw(address: string, result: JoinProbeResult): void {
     if (this.#isOver) return // the end aborts the probes in progress
     const [couldBootstrap, nowMs] = [this.#mayBootstrap, this.#deps.clock.now()]
     this.#probes.saw(address, result, nowMs)
@@ -251,7 +251,7 @@ export class Bootstrap {
     return [...this.#people.values()].map(({ address }) => address).slice(0, 64)
   }
 
-  #meet(person: Person, known: readonly string[]): void {
+  #meet(person: FounderInfo, known: readonly string[]): void {
     if (person.id !== this.#deps.self.id) this.#people.set(person.id, person)
     this.#hearOf([person.address, ...known])
   }
@@ -261,7 +261,7 @@ export class Bootstrap {
   }
 
   /** Keeps at most one request of each type in flight to an address. The core retries. */
-  async #sendRequest(address: string, question: Question<Uint8Array>): Promise<void> {
+  async #sendRequest(address: string, question: PaxosRequest<Uint8Array>): Promise<void> {
     const { token, expect, self, signal, clock } = this.#deps
     const { callMs } = this.#core
     const requestKey = `${question.type} ${address}`
@@ -308,11 +308,11 @@ export class Bootstrap {
     if (result !== undefined) this.#saw(address, result)
   }
 
-  #carryOut(effects: Effects<Uint8Array>): void {
+  #carryOut(effects: PaxosEffects<Uint8Array>): void {
     this.#applyEffects(effects).catch((error: unknown) => this.#end.reject(error))
   }
 
-  async #applyEffects({ memory, request, make, outcome }: Effects<Uint8Array>): Promise<void> {
+  async #applyEffects({ memory, request, make, outcome }: PaxosEffects<Uint8Array>): Promise<void> {
     await this.#save(memory)
     for (const who of request?.to ?? []) {
       if (request === undefined) break
@@ -326,14 +326,14 @@ export class Bootstrap {
     if (outcome !== undefined) this.#end.resolve(outcome)
   }
 
-  async #callSelf(self: Attendee, question: Question<Uint8Array>): Promise<void> {
+  async #callSelf(self: PaxosParticipant, question: PaxosRequest<Uint8Array>): Promise<void> {
     const { answer, memory } = this.#core.handleRequest(question, this.#mayBootstrap)
     await this.#save(memory)
     this.#carryOut(this.#core.onResponse(self, answer, this.#deps.clock.now()))
   }
 
   /** Builds the initial state to propose. Undefined if two members share a name. */
-  async #make(members: readonly Attendee[]): Promise<Uint8Array | undefined> {
+  async #make(members: readonly PaxosParticipant[]): Promise<Uint8Array | undefined> {
     const { token, clock, random } = this.#deps
     const people = members.flatMap(({ id }) => this.#people.get(id) ?? [])
     // A participant has just restarted without its state, or is about to fail with a name conflict.
@@ -350,7 +350,7 @@ export class Bootstrap {
 }
 
 /** Undefined after a timeout, which does not show whether the connection was accepted. */
-function probeResultOf(error: unknown): ProbeResult | undefined {
+function probeResultOf(error: unknown): JoinProbeResult | undefined {
   if (isSkeinError(error, 'ERR_SKEIN_OTHER_CLUSTER')) return 'foreign'
   if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === otherNumber) return 'founder'
   const evidence = evidenceOf(error)
@@ -361,7 +361,7 @@ function probeResultOf(error: unknown): ProbeResult | undefined {
 /** Temporary credentials for accepting links during the founding, issued by the token's root. */
 export function meetingCredentials(token: FoundingToken, id: string, keys: KeyPair, nowMs: number): CredentialsState {
   const { issuer, cluster } = foundingRoot(token.seed)
-  const validity = { notBeforeMs: nowMs - lifetimes.backdateMs, notAfterMs: nowMs + meetingCertificateMs }
+  const validity = { notBeforeMs: nowMs - certificateLifetimes.backdateMs, notAfterMs: nowMs + meetingCertificateMs }
   const subject = { cluster, role: 'manager', id } as const
   const certificate = issueCertificate(issuer, subject, keys.publicKey, validity, randomBytes(serialBytes))
   return { own: { certificate, keys }, trust: trustOfToken(token) }
@@ -371,7 +371,7 @@ export function meetingCredentials(token: FoundingToken, id: string, keys: KeyPa
  * Handles `join.meet` when this peer is not, or no longer, founding.
  * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_BAD_MESSAGE
  */
-export function handleLateMeet(input: unknown, beginning: Beginning | undefined): MeetResponse {
+export function handleLateMeet(input: unknown, beginning: InitialClusterState | undefined): MeetResponse {
   if (beginning === undefined) return { from: undefined, known: [], answer: { type: 'founded' } }
   const { secret } = readMeetRequest(input)
   const { cluster, dataKey, access, members } = beginning
@@ -383,10 +383,10 @@ export function handleLateMeet(input: unknown, beginning: Beginning | undefined)
 
 async function makeBeginning(
   { seed }: FoundingToken,
-  people: readonly Person[],
+  people: readonly FounderInfo[],
   nowMs: number,
   random: Random,
-): Promise<Beginning> {
+): Promise<InitialClusterState> {
   const root = foundingRoot(seed)
   const dataKey = new Uint8Array(randomBytes(32))
   const authority = { cluster: root.cluster, dataKey, nowMs }
@@ -397,7 +397,7 @@ async function makeBeginning(
     while (raftId === 0 || taken.has(raftId)) raftId = 1 + randomBelow(random, 2 ** 48 - 1)
     taken.add(raftId)
     const subject = { cluster: root.cluster, role: 'manager', id: person.id } as const
-    return { ...person, raftId, certificate: issueFrom(access, authority, subject, publicKey, lifetimes.nodeMs) }
+    return { ...person, raftId, certificate: issueFrom(access, authority, subject, publicKey, certificateLifetimes.nodeMs) }
   })
   return { cluster: root.cluster, dataKey, access, members }
 }

@@ -6,10 +6,10 @@ import type { Access } from '../../model/nodes/access.js'
 import { checkLabels, checkNodeName } from '../../model/nodes/check-node.js'
 import type { Availability } from '../../model/nodes/node.js'
 import { mapOf } from '../../model/validate.js'
-import type { FoundingMemory, PaxosResponse, Question } from './paxos.js'
+import type { AcceptorState, PaxosRequest, PaxosResponse } from './paxos.js'
 
 /** A participant in the founding, with the fields of its future node record. */
-export interface Person {
+export interface FounderInfo {
   readonly id: string
   readonly name: string
   readonly address: string
@@ -22,14 +22,14 @@ export interface Person {
 }
 
 /** One of the first managers. */
-export interface FirstMember extends Omit<Person, 'publicKey'> {
+export interface FirstMember extends Omit<FounderInfo, 'publicKey'> {
   readonly raftId: number
   /** DER. */
   readonly certificate: Uint8Array
 }
 
 /** The initial state of a cluster. Any founder that has it can write the first records. */
-export interface Beginning {
+export interface InitialClusterState {
   readonly cluster: string
   readonly dataKey: Uint8Array
   readonly access: Access
@@ -40,14 +40,14 @@ export interface MeetRequest {
   /** The founding token's secret. It is sent only to peers certified by the token's root. */
   readonly secret: string
   readonly expect: number
-  readonly from: Person
+  readonly from: FounderInfo
   /** Addresses of the participants that the sender knows. */
   readonly known: readonly string[]
-  readonly question: Question<Uint8Array>
+  readonly question: PaxosRequest<Uint8Array>
 }
 
 export interface MeetResponse {
-  readonly from: Person | undefined
+  readonly from: FounderInfo | undefined
   readonly known: readonly string[]
   readonly answer: PaxosResponse<Uint8Array>
 }
@@ -140,30 +140,30 @@ export function readMeetResponse(input: unknown): MeetResponse {
   return { from: from ?? undefined, known, answer: full }
 }
 
-export function packBeginning(beginning: Beginning): Uint8Array {
+export function packBeginning(beginning: InitialClusterState): Uint8Array {
   return encode(beginning)
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readBeginning(packed: Uint8Array): Beginning {
+export function readBeginning(packed: Uint8Array): InitialClusterState {
   const { access, ...rest } = read('a beginning', beginningSchema, decode(packed, valueMax))
   const roots = access.roots.map((each) => ({ ...each, cross: each.cross ?? undefined, key: each.key ?? undefined }))
   // The first leader makes the keyring, once there is a record.
   return { ...rest, access: { ...access, roots, keyring: undefined } }
 }
 
-export function packMemory(root: string, memory: FoundingMemory<Uint8Array>): Uint8Array {
+export function packMemory(root: string, memory: AcceptorState<Uint8Array>): Uint8Array {
   return encode({ root, ...memory })
 }
 
 /** Undefined if the state was saved under another token. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readMemory(root: string, packed: Uint8Array): FoundingMemory<Uint8Array> | undefined {
+export function readMemory(root: string, packed: Uint8Array): AcceptorState<Uint8Array> | undefined {
   const { root: its, accepted, ...rest } = read('the memory of a founding', memorySchema, decode(packed, 2 * valueMax))
   return its === root ? { ...rest, accepted: accepted ?? undefined } : undefined
 }
 
 /** The chosen initial state; undefined if no decision is known. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readDecided(packed: Uint8Array): Beginning | undefined {
+export function readDecided(packed: Uint8Array): InitialClusterState | undefined {
   const { decided, accepted } = read('the memory of a founding', memorySchema, decode(packed, 2 * valueMax))
   return decided && accepted ? readBeginning(accepted.value) : undefined
 }

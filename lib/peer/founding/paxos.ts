@@ -10,7 +10,7 @@
 import type { Random } from '../../base/random.js'
 
 /** A participant in the founding. */
-export interface Attendee {
+export interface PaxosParticipant {
   readonly id: string
   readonly name: string
   /** host:port. */
@@ -24,21 +24,21 @@ export interface Ballot {
 }
 
 /** Acceptor state. It must be durable before any message that depends on it is sent. */
-export interface FoundingMemory<V> {
+export interface AcceptorState<V> {
   readonly promised: Ballot
   readonly accepted: { readonly ballot: Ballot; readonly value: V } | undefined
   /** True once `accepted` is known to be chosen. */
   readonly decided: boolean
 }
 
-export type Question<V> =
+export type PaxosRequest<V> =
   | { readonly type: 'hello' }
   | { readonly type: 'prepare'; readonly ballot: Ballot }
   | { readonly type: 'accept'; readonly ballot: Ballot; readonly value: V }
 
 export type PaxosResponse<V> =
   | { readonly type: 'present' }
-  | { readonly type: 'promised'; readonly ballot: Ballot; readonly accepted: FoundingMemory<V>['accepted'] }
+  | { readonly type: 'promised'; readonly ballot: Ballot; readonly accepted: AcceptorState<V>['accepted'] }
   | { readonly type: 'accepted'; readonly ballot: Ballot }
   | { readonly type: 'refused'; readonly promised: Ballot }
   | { readonly type: 'decided'; readonly value: V }
@@ -46,22 +46,22 @@ export type PaxosResponse<V> =
   | { readonly type: 'founded' }
 
 /** How the meeting ended for this process. */
-export type Decision<V> = { readonly type: 'decided'; readonly value: V } | { readonly type: 'founded' }
+export type PaxosDecision<V> = { readonly type: 'decided'; readonly value: V } | { readonly type: 'founded' }
 
-export interface Effects<V> {
+export interface PaxosEffects<V> {
   /** This and every earlier state must be durable before the other effects are carried out. */
-  readonly memory?: FoundingMemory<V>
-  readonly request?: { readonly to: readonly Attendee[]; readonly question: Question<V> }
+  readonly memory?: AcceptorState<V>
+  readonly request?: { readonly to: readonly PaxosParticipant[]; readonly question: PaxosRequest<V> }
   /** No acceptor in the quorum has a value. The runner builds one and calls `made`. */
-  readonly make?: { readonly ballot: Ballot; readonly members: readonly Attendee[] }
-  readonly outcome?: Decision<V>
+  readonly make?: { readonly ballot: Ballot; readonly members: readonly PaxosParticipant[] }
+  readonly outcome?: PaxosDecision<V>
 }
 
 interface Campaign<V> {
   readonly ballot: Ballot
-  readonly invited: readonly Attendee[]
+  readonly invited: readonly PaxosParticipant[]
   readonly untilMs: number
-  readonly promises: Map<string, { readonly who: Attendee; readonly accepted: FoundingMemory<V>['accepted'] }>
+  readonly promises: Map<string, { readonly who: PaxosParticipant; readonly accepted: AcceptorState<V>['accepted'] }>
   readonly accepts: Set<string>
   phase: 'preparing' | 'making' | 'accepting'
   value: V | undefined
@@ -76,31 +76,31 @@ const campaignMsMax = 16_000
 const fresh = { promised: { round: 0, id: '' }, accepted: undefined, decided: false } as const
 
 export class FoundingCore<V> {
-  readonly self: Attendee
+  readonly self: PaxosParticipant
   readonly #expect: number
   readonly #random: Random
-  readonly #seenMs = new Map<string, { readonly who: Attendee; readonly atMs: number }>()
-  #memory: FoundingMemory<V>
+  readonly #seenMs = new Map<string, { readonly who: PaxosParticipant; readonly atMs: number }>()
+  #memory: AcceptorState<V>
   #campaign: Campaign<V> | undefined
   #round = 0
   #notBeforeMs = 0
   #timeoutMs = campaignMs
 
   /** @param memory the state saved by a previous run */
-  constructor(self: Attendee, expect: number, random: Random, memory: FoundingMemory<V> | undefined) {
+  constructor(self: PaxosParticipant, expect: number, random: Random, memory: AcceptorState<V> | undefined) {
     this.self = self
     this.#expect = expect
     this.#random = random
     this.#memory = memory ?? fresh
   }
 
-  get outcome(): Decision<V> | undefined {
+  get outcome(): PaxosDecision<V> | undefined {
     const { decided, accepted } = this.#memory
     return decided && accepted !== undefined ? { type: 'decided', value: accepted.value } : undefined
   }
 
   /** The present participants, including this process, sorted by id. */
-  present(nowMs: number): readonly Attendee[] {
+  present(nowMs: number): readonly PaxosParticipant[] {
     const seen = [...this.#seenMs.values()].filter(({ atMs }) => nowMs - atMs <= presentMs).map(({ who }) => who)
     return [this.self, ...seen].sort((a, b) => (a.id < b.id ? -1 : 1))
   }
@@ -112,9 +112,9 @@ export class FoundingCore<V> {
 
   /**
    * Call periodically. The runner sends the `hello` messages itself.
-   * @param mayBootstrap See `Probes`. While it is false, this process neither proposes nor promises.
+   * @param mayBootstrap See `JoinProbes`. While it is false, this process neither proposes nor promises.
    */
-  tick(nowMs: number, mayBootstrap = true): Effects<V> {
+  tick(nowMs: number, mayBootstrap = true): PaxosEffects<V> {
     if (this.outcome !== undefined) return { outcome: this.outcome }
     if (!mayBootstrap) return {}
     const campaign = this.#campaign
@@ -145,9 +145,9 @@ export class FoundingCore<V> {
 
   /** Handles a request. The response may be sent only after `memory`, and every earlier one, is durable. */
   handleRequest(
-    question: Question<V>,
+    question: PaxosRequest<V>,
     mayBootstrap = true,
-  ): { readonly answer: PaxosResponse<V>; readonly memory?: FoundingMemory<V> } {
+  ): { readonly answer: PaxosResponse<V>; readonly memory?: AcceptorState<V> } {
     const outcome = this.outcome
     if (outcome !== undefined) return { answer: outcome }
     if (question.type === 'hello' || !mayBootstrap) return { answer: { type: 'present' } }
@@ -164,7 +164,7 @@ export class FoundingCore<V> {
   }
 
   /** Handles a response. `from` is the identity that the sender claims. */
-  onResponse(from: Attendee, response: PaxosResponse<V>, nowMs: number): Effects<V> {
+  onResponse(from: PaxosParticipant, response: PaxosResponse<V>, nowMs: number): PaxosEffects<V> {
     if (from.id !== this.self.id) this.#seenMs.set(from.id, { who: from, atMs: nowMs })
     if (this.outcome !== undefined) return { outcome: this.outcome }
     switch (response.type) {
@@ -186,13 +186,13 @@ export class FoundingCore<V> {
   }
 
   /** The value asked for by `make`. */
-  made(ballot: Ballot, value: V): Effects<V> {
+  made(ballot: Ballot, value: V): PaxosEffects<V> {
     const campaign = this.#campaign
     if (campaign === undefined || !isSame(campaign.ballot, ballot) || campaign.phase !== 'making') return {}
     return this.#propose(campaign, value)
   }
 
-  #promised(who: Attendee, { ballot, accepted }: Extract<PaxosResponse<V>, { type: 'promised' }>): Effects<V> {
+  #promised(who: PaxosParticipant, { ballot, accepted }: Extract<PaxosResponse<V>, { type: 'promised' }>): PaxosEffects<V> {
     const campaign = this.#campaign
     if (campaign === undefined || !isSame(campaign.ballot, ballot) || campaign.phase !== 'preparing') return {}
     campaign.promises.set(who.id, { who, accepted })
@@ -207,26 +207,26 @@ export class FoundingCore<V> {
     return { make: { ballot, members } }
   }
 
-  #propose(campaign: Campaign<V>, value: V): Effects<V> {
+  #propose(campaign: Campaign<V>, value: V): PaxosEffects<V> {
     campaign.phase = 'accepting'
     campaign.value = value
     return this.#resend(campaign)
   }
 
-  #accepted({ id }: Attendee, ballot: Ballot): Effects<V> {
+  #accepted({ id }: PaxosParticipant, ballot: Ballot): PaxosEffects<V> {
     const campaign = this.#campaign
     if (campaign?.value === undefined || !isSame(campaign.ballot, ballot)) return {}
     campaign.accepts.add(id)
     return campaign.accepts.size < this.#expect ? {} : this.#decide(ballot, campaign.value)
   }
 
-  #decide(ballot: Ballot, value: V): Effects<V> {
+  #decide(ballot: Ballot, value: V): PaxosEffects<V> {
     const memory = this.#remember({ promised: ballot, accepted: { ballot, value }, decided: true })
     return { memory, outcome: { type: 'decided', value } }
   }
 
   /** Sends the current request to participants that have not answered. Messages may be lost or duplicated. */
-  #resend({ ballot, phase, value, invited, promises, accepts }: Campaign<V>): Effects<V> {
+  #resend({ ballot, phase, value, invited, promises, accepts }: Campaign<V>): PaxosEffects<V> {
     if (phase === 'preparing')
       return { request: { to: invited.filter(({ id }) => !promises.has(id)), question: { type: 'prepare', ballot } } }
     if (phase === 'making' || value === undefined) return {}
@@ -238,7 +238,7 @@ export class FoundingCore<V> {
     this.#notBeforeMs = nowMs + Math.floor(this.#random() * campaignMs)
   }
 
-  #remember(memory: FoundingMemory<V>): FoundingMemory<V> {
+  #remember(memory: AcceptorState<V>): AcceptorState<V> {
     this.#memory = memory
     return memory
   }

@@ -15,10 +15,10 @@ const waitMaxMs = {
 }
 
 export const unreachableMs = waitMaxMs.unreachable
-export type ProbeResult = keyof typeof waitMaxMs
+export type JoinProbeResult = keyof typeof waitMaxMs
 
-export class Probes {
-  #addresses: Map<string, { readonly result: ProbeResult; readonly sinceMs: number }> | undefined
+export class JoinProbes {
+  #addresses: Map<string, { readonly result: JoinProbeResult; readonly sinceMs: number }> | undefined
 
   /** Sets the addresses to probe. One that has left DNS still counts if it accepted a connection. */
   list(addresses: readonly string[], nowMs: number): void {
@@ -32,7 +32,7 @@ export class Probes {
     return [...(this.#addresses?.keys() ?? [])]
   }
 
-  saw(address: string, result: ProbeResult, nowMs: number): void {
+  saw(address: string, result: JoinProbeResult, nowMs: number): void {
     const was = this.#addresses?.get(address)
     if (was === undefined || was.result === 'member') return
     // Paxos deals with a slow founder. A blocked member looks unreachable once its listen backlog is full.

@@ -4,7 +4,7 @@ import { isLagging, ticksPerSync } from '../../model/nodes/overload.js'
 import { isStalled } from '../../model/nodes/stalled-disk.js'
 import type { OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
 import type { Summary } from '../../raft/index.js'
-import type { Lag } from './lag-meter.js'
+import type { EventLoopLag } from './lag-meter.js'
 
 export interface HealthMeterDeps {
   /** Free space for the peer's directory; undefined without a directory or if unknown. Never rejects. */
@@ -38,7 +38,7 @@ export class HealthMeter {
   }
 
   /** The current health. Disk space is measured asynchronously, so it lags by up to `diskEverySamples` samples. */
-  sample(lag: Lag = { latestMs: 0, sustainedMs: 0 }): OwnHealth {
+  sample(lag: EventLoopLag = { latestMs: 0, sustainedMs: 0 }): OwnHealth {
     const { datagrams, certificate } = this.#deps
     if (this.#samples++ % diskEverySamples === 0) this.#checkDisk()
     const writeAgeMs = this.#deps.writeAgeMs()

@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/clock.js'
 import { realTimers } from '../../base/timers.js'
 
-export interface Lag {
+export interface EventLoopLag {
   /** The worse of the last two samples, which enclose the work that was timed since. */
   readonly latestMs: number
   readonly sustainedMs: number
@@ -22,7 +22,7 @@ export class LagMeter {
   }
 
   /** @param lateMs How late the calling timer fired. */
-  sample(lateMs: number): Lag {
+  sample(lateMs: number): EventLoopLag {
     this.#samples.shift()
     this.#samples.push(Math.max(lateMs, this.#tickMs))
     this.#timeTick()

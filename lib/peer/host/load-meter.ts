@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.js'
 import { isLagging } from '../../model/nodes/overload.js'
 import { isStalled } from '../../model/nodes/stalled-disk.js'
 import { type LoadRow, loadPeriodMs, type OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
-import { type Lag, LagMeter } from './lag-meter.js'
+import { type EventLoopLag, LagMeter } from './lag-meter.js'
 
 /** Times of all CPUs since the host started, in any one unit. */
 export interface CpuTimes {
@@ -20,7 +20,7 @@ export interface LoadMeterDeps {
   /** The unreserved resources and the number of tasks. */
   unreserved(): Pick<LoadRow, 'unreservedCpuNanos' | 'unreservedMemoryBytes' | 'tasks'>
   /** Called for every sample. A change in health is published with the next report. */
-  health(lag?: Lag): OwnHealth
+  health(lag?: EventLoopLag): OwnHealth
   publish(load: LoadRow): void
 }
 

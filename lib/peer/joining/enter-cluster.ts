@@ -7,17 +7,17 @@ import { joinCluster } from '../../control/client/connection/join-requests.js'
 import { type HostLookup, SeedResolver } from '../../control/client/connection/seeds.js'
 import type { FoundingRecords } from '../../control/manager/index.js'
 import type { Availability } from '../../model/nodes/node.js'
-import type { Triage } from '../../overlay/swim/index.js'
+import type { TcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool, Transport } from '../../overlay/transport/index.js'
-import { type Invitation, trustOf, trustOfToken } from '../../protocol/security/index.js'
+import { type ParsedJoinString, trustOf, trustOfToken } from '../../protocol/security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
 import { Bootstrap, type BootstrapEnd, handleLateMeet, meetingCredentials } from '../founding/bootstrap.js'
-import { type Beginning, type MeetResponse, readDecided } from '../founding/founding-messages.js'
+import { type InitialClusterState, type MeetResponse, readDecided } from '../founding/founding-messages.js'
 import type { OwnKeys } from '../keys/own-keys.js'
 import type { StartupWatch } from './startup-watch.js'
 
 export interface ClusterJoinDeps {
-  readonly invitation: Invitation
+  readonly invitation: ParsedJoinString
   /** The number of founders if no cluster exists yet; undefined to join only. */
   readonly expect: number | undefined
   readonly identity: StoredIdentity
@@ -29,7 +29,7 @@ export interface ClusterJoinDeps {
   readonly pool: LinkPool
   readonly transport: Transport | undefined
   readonly lookup: HostLookup
-  readonly triage: Triage
+  readonly triage: TcpTriage
   readonly startupWatch: StartupWatch
   readonly clock: Clock
   readonly random: Random
@@ -136,7 +136,7 @@ export function foundingOf(
   return { access, members }
 }
 
-function beginningOf({ meeting }: OwnKeys): Beginning | undefined {
+function beginningOf({ meeting }: OwnKeys): InitialClusterState | undefined {
   return meeting && readDecided(meeting)
 }
 

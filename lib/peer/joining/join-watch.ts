@@ -8,7 +8,7 @@ import type { Random } from '../../base/random.js'
 import { clientPool } from '../../control/client/connection/client-pool.js'
 import type { SeedResolver } from '../../control/client/connection/seeds.js'
 import type { Manager } from '../../control/manager/index.js'
-import { type Duplicate, type Duplicates, describeDuplicates, probeEveryMs } from '../../model/nodes/duplicates.js'
+import { type DuplicatePeer, type DuplicatePeers, describeDuplicates, probeEveryMs } from '../../model/nodes/duplicates.js'
 import type { Link, LinkPool, Transport } from '../../overlay/transport/index.js'
 import { Credentials, type CredentialsState, foundingRoot, type JoinToken, trustOfToken } from '../../protocol/security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
@@ -21,7 +21,7 @@ export interface JoinWatchDeps {
   readonly seeds: SeedResolver
   readonly credentials: Credentials
   readonly pool: LinkPool
-  readonly duplicates: Duplicates
+  readonly duplicates: DuplicatePeers
   readonly transport: Transport | undefined
   readonly clock: Clock
   readonly random: Random
@@ -72,7 +72,7 @@ async function strangers({ seeds, pool, self }: JoinWatchDeps, store: Manager['s
 }
 
 /** A second cluster is certified by the token's root, but not by ours. Clusters from one token have the same id. */
-async function probe(deps: JoinWatchDeps, address: string): Promise<Duplicate | undefined> {
+async function probe(deps: JoinWatchDeps, address: string): Promise<DuplicatePeer | undefined> {
   const { node, cluster } = deps.self()
   try {
     const { identity, instance } = await identify(deps, address, deps.credentials.state.trust)

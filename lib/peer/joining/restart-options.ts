@@ -14,7 +14,7 @@ export function missingLabels(wanted: Node['labels'], { labels }: Pick<Node, 'la
 }
 
 /** Describes the options that have no effect, and what to use instead. */
-export function unheeded(options: RestartOptions, node: Pick<Node, 'name' | 'availability'>): readonly string[] {
+export function describeIgnoredOptions(options: RestartOptions, node: Pick<Node, 'name' | 'availability'>): readonly string[] {
   return [
     ...(options.isNamed && options.name !== node.name ? [`name: it stays ${node.name}`] : []),
     ...(options.isAvailabilityExplicit && options.availability !== node.availability
@@ -34,7 +34,7 @@ export async function applyRestartOptions(
   const ignored: string[] = []
   try {
     const node = await nodes.get(id)
-    ignored.push(...unheeded(options, node))
+    ignored.push(...describeIgnoredOptions(options, node))
     const labels = missingLabels(options.labels, node)
     if (Object.keys(labels).length > 0) await nodes.label(id, labels)
   } catch (error) {

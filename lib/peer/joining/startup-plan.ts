@@ -2,14 +2,14 @@ import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import {
+  certificateLifetimes,
   digestOf,
   foundAccess,
-  type Invitation,
   issueFrom,
   type JoinToken,
-  lifetimes,
   makeKeyPair,
   makeSealKey,
+  type ParsedJoinString,
   parseJoinString,
   readCertificate,
   type StoredKeys,
@@ -19,12 +19,12 @@ import {
 import type { StoredIdentity } from '../directory/state-dir.js'
 
 /** The identity and keys that a peer starts with. */
-export interface Plan {
+export interface StartupPlan {
   /** The caller adds the epoch. */
   readonly identity: Omit<StoredIdentity, 'epoch'>
   readonly keys: StoredKeys
   /** Set if the peer still has to join. */
-  readonly invitation: Invitation | undefined
+  readonly invitation: ParsedJoinString | undefined
   /** A restarting peer's join token, if its root is unknown. Either it belongs to another cluster or the root was rotated. */
   readonly doubtful: JoinToken | undefined
 }
@@ -48,7 +48,7 @@ export interface StartupPlanDeps {
  * Restarts from the stored identity if there is one, else joins with the token, else founds a cluster.
  * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_CORRUPT
  */
-export async function planPeer(deps: StartupPlanDeps): Promise<Plan> {
+export async function planPeer(deps: StartupPlanDeps): Promise<StartupPlan> {
   const invitation = deps.joinString === undefined ? undefined : parseJoinString(deps.joinString)
   if (deps.stored !== undefined) return comeBack(deps, deps.stored, invitation)
   rejectLostIdentity(deps)
@@ -74,8 +74,8 @@ function rejectLostIdentity({ dir, keys }: StartupPlanDeps): void {
 function comeBack(
   { dir, keys, name, isNamed }: StartupPlanDeps,
   stored: StoredIdentity,
-  invitation: Invitation | undefined,
-): Plan {
+  invitation: ParsedJoinString | undefined,
+): StartupPlan {
   if (keys === undefined) {
     const message = `dir ${dir}: its keys (keys.json) are missing; restore them from a backup, or remove the directory and join again as a new node`
     throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: 'keys.json' })
@@ -118,13 +118,13 @@ async function found(
   { nowMs, random }: StartupPlanDeps,
   fresh: Omit<StoredIdentity, 'cluster' | 'role' | 'epoch'>,
   keys: StoredKeys['keys'],
-): Promise<Plan> {
+): Promise<StartupPlan> {
   const cluster = makeId(random)
   const dataKey = makeSealKey()
   const authority = { cluster, dataKey, nowMs }
   const access = await foundAccess(authority, random)
   const subject = { cluster, role: 'manager', id: fresh.node } as const
-  const certificate = issueFrom(access, authority, subject, keys.publicKey, lifetimes.nodeMs)
+  const certificate = issueFrom(access, authority, subject, keys.publicKey, certificateLifetimes.nodeMs)
   const raftId = 1 + Math.floor(random() * (2 ** 48 - 1))
   return {
     identity: { ...fresh, cluster, role: 'manager', raftId, founding: true, standalone: true },

@@ -58,7 +58,7 @@ const goodbyeMs = 1_000
 const verifyClientsMs = 60_000
 
 /** A running peer's key maintenance: certificate renewal, updates of roots and removed nodes, and the control file. */
-export class KeyWork {
+export class KeyMaintenance {
   readonly #deps: KeyWorkDeps
   readonly #certificates: CertificateRenewer
   readonly #trust: TrustFollower

@@ -7,20 +7,20 @@ import { freshLoad } from '../../control/dispatcher/index.js'
 import { RejectedNodeTracker } from '../../model/cluster.js'
 import type { NodeRole } from '../../model/nodes/node.js'
 import type { UsageRow } from '../../model/tasks/usage.js'
-import { Gossip, type Table } from '../../overlay/gossip/index.js'
+import { Gossip, type GossipTable } from '../../overlay/gossip/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { ReportedLoad } from '../../protocol/contract/nodes.js'
 import { networkOf } from '../../protocol/contract/peers/endpoint-rows.js'
 import type { TaskReport } from '../../protocol/contract/peers/session.js'
 import { type MeterRow, meterTable, readMeterRow, readUsageRow, usageTable } from '../../protocol/contract/peers/usage-rows.js'
 import {
+  type GossipTableView,
   type LoadRow,
   loadTable,
   managersScope,
-  type Rows,
   readLoadRow,
   readTaskRow,
-  type TaskRow,
+  type TaskStatusRow,
   taskRowOf,
   taskTable,
 } from '../../protocol/contract/peers/worker-rows.js'
@@ -59,11 +59,11 @@ export class PeerGossip implements AsyncDisposable {
   readonly endpoints: PeerEndpoints
   /** The agent reports local tasks to this object. */
   readonly ownEndpoints: OwnEndpoints
-  readonly usage: { readonly rows: Table<UsageRow>; readonly meters: Table<MeterRow> }
+  readonly usage: { readonly rows: GossipTable<UsageRow>; readonly meters: GossipTable<MeterRow> }
   readonly #o: PeerGossipOptions
   readonly #gossip: Gossip
-  readonly #tasks: Table<TaskRow>
-  readonly #load: Table<LoadRow>
+  readonly #tasks: GossipTable<TaskStatusRow>
+  readonly #load: GossipTable<LoadRow>
   readonly #loadAges = new LoadAges()
   readonly #clocks = new ClockDifferences()
   /** Kept apart from the rows, which are hidden once a node is down. */
@@ -200,7 +200,7 @@ export class PeerGossip implements AsyncDisposable {
   }
 
   /** Task rows of all nodes. A worker has only its own. */
-  get tasks(): Rows<TaskRow> {
+  get tasks(): GossipTableView<TaskStatusRow> {
     return this.#rowsOf(this.#tasks)
   }
 
@@ -295,7 +295,7 @@ export class PeerGossip implements AsyncDisposable {
     this.#gossip.partners(managersScope, linked)
   }
 
-  #rowsOf<T>(table: Table<T>): Rows<T> {
+  #rowsOf<T>(table: GossipTable<T>): GossipTableView<T> {
     return {
       rows: () => table.rows(),
       watch: (signal) => table.watch(signal),

@@ -4,7 +4,7 @@ import type { NodeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
 import type { MembershipView as NodeSigns } from '../../control/dispatcher/index.js'
-import { type MemberSnapshot, type MemberView, type SwimDatagrams, SwimRunner, type Triage } from '../../overlay/swim/index.js'
+import { type MemberSnapshot, type MemberView, type SwimDatagrams, SwimRunner, type TcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { loadSavedMembers, MemberFile } from './member-file.js'
 import { StateTimes } from './state-times.js'
@@ -16,7 +16,7 @@ export interface PeerMembershipOptions {
   readonly pool: LinkPool
   /** If undefined, all messages go over links. */
   readonly datagrams?: SwimDatagrams | undefined
-  readonly triage: Triage
+  readonly triage: TcpTriage
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger

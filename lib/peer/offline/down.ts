@@ -16,7 +16,7 @@ export interface DownOptions {
   readonly signal: AbortSignal
 }
 
-export interface Down {
+export interface DownResult {
   readonly hasStoppedPeer: boolean
   readonly containers: readonly string[]
   readonly proxies: number
@@ -32,7 +32,7 @@ export async function recordEngine(dir: string, socket: string): Promise<void> {
 }
 
 /** The directory stays, so the node can start again. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_UNREACHABLE */
-export async function bringDown({ dir, socket, usualSocket, signal }: DownOptions): Promise<Down> {
+export async function bringDown({ dir, socket, usualSocket, signal }: DownOptions): Promise<DownResult> {
   const identity = await readIdentity(stateDirAt(dir))
   if (identity === undefined)
     throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', `dir ${dir}: no peer has run there; name its directory with --dir`, { dir })
@@ -72,7 +72,7 @@ async function stopPeer(
   node: string,
   engine: string | undefined,
   signal: AbortSignal,
-): Promise<Omit<Down, 'hasStoppedPeer'>> {
+): Promise<Omit<DownResult, 'hasStoppedPeer'>> {
   const dir = stateDirAt(path)
   const { listLeftoverContainers } = await import('../../runtime/drivers/docker/host/leftover-containers.js')
   // The removal of what is left reports an engine that is away.

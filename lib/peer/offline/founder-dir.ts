@@ -15,7 +15,7 @@ import { AppliedIndexMarker } from '../../protocol/store/applied-index.js'
 import type { Tables } from '../../protocol/store/index.js'
 import { ignoreInGit } from '../directory/git-ignore.js'
 import { forOwner } from '../directory/owner.js'
-import { openStateDir, type StoredIdentity, stateDirAt, unusable, writeIdentity } from '../directory/state-dir.js'
+import { openStateDir, type StoredIdentity, stateDirAt, unusableDirError, writeIdentity } from '../directory/state-dir.js'
 import { planPeer } from '../joining/startup-plan.js'
 import { restoreMarkerFile } from './restore-marker.js'
 
@@ -100,7 +100,7 @@ async function writeFiles(
   try {
     await new KeyStore(path).write(keys)
     await writeCopies(dir.blobs, copies).catch((cause: unknown) => {
-      throw cause instanceof SkeinError ? cause : unusable(dir, cause)
+      throw cause instanceof SkeinError ? cause : unusableDirError(dir, cause)
     })
     const tables = tablesOf()
     await writeFirstLog(tables, { dir: dir.raft, raftId: node.raftId, sealing: { cluster, dataKey } })
@@ -141,7 +141,7 @@ async function namesIn(dir: string): Promise<readonly string[]> {
     return (await readdir(dir)).filter((name) => !notOurs.has(name)).sort()
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return []
-    throw unusable({ path: dir }, error)
+    throw unusableDirError({ path: dir }, error)
   }
 }
 

@@ -7,7 +7,7 @@ import { LevelStorage } from '../../base/storage/index.js'
 import { isContinuation, isSealed, LogSealing, type RecordSealing } from '../../protocol/security/index.js'
 import type { Op } from '../../protocol/store/command.js'
 import { decodeEntry } from '../../protocol/store/index.js'
-import { type Damage, inspectLog, type LogItem, type LogReport, listLog, lockDir, lockName } from '../../raft/wal/index.js'
+import { inspectLog, type LogItem, type LogReport, listLog, lockDir, lockName, type WalDamage } from '../../raft/wal/index.js'
 import { forOwner } from '../directory/owner.js'
 import { readIdentity, stateDirAt } from '../directory/state-dir.js'
 import { dirSealing } from './dir-sealing.js'
@@ -141,7 +141,7 @@ async function exists(path: string): Promise<boolean> {
 }
 
 /** Reports segments that belong to another peer. A starting peer would refuse them too. */
-async function foreign(path: string, { segments }: LogReport): Promise<readonly Damage[]> {
+async function foreign(path: string, { segments }: LogReport): Promise<readonly WalDamage[]> {
   const identity = await readIdentity(stateDirAt(path))
   if (identity === undefined) return []
   return segments.flatMap(({ file, header }) => {

@@ -31,4 +31,4 @@ export function differenceOf(
 }
 
 /** The first line of the input of `skein server found-from-run`. The run's backup of the state follows it. */
-export type RunHead = Pick<RunFounding, 'url' | 'facts' | 'skipCompletedJobs'> & { readonly key: string }
+export type RunRestoreHeader = Pick<RunFounding, 'url' | 'facts' | 'skipCompletedJobs'> & { readonly key: string }

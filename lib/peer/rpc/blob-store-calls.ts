@@ -9,21 +9,21 @@ import {
   blobResponseSchema,
   blobStoreTicket,
 } from '../../protocol/contract/peers/blob-store.js'
-import type { Bulk } from '../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../protocol/contract/peers/bulk.js'
 import { asBroken } from './bulk.js'
-import { linked } from './manager-calls.js'
-import { read } from './read-parameters.js'
+import { waitForLink } from './manager-calls.js'
+import { readParameters } from './read-parameters.js'
 
 /** For what does not read a whole blob. A sync on a busy disk can take long. */
 const briefMs = 120_000
 
 export function blobStoreHandler(blobStore: () => BlobStore): RpcHandler {
-  return (value, { signal }) => blobStore().handle(read(blobRequestSchema, value), signal)
+  return (value, { signal }) => blobStore().handle(readParameters(blobRequestSchema, value), signal)
 }
 
-export function offerBlobStore(bulk: Bulk, blobStore: BlobStore): void {
+export function offerBlobStore(bulk: BulkTransport, blobStore: BlobStore): void {
   const readCopy = (params: unknown): AsyncIterable<Uint8Array> => {
-    const { name, offset } = read(blobReadSchema, params)
+    const { name, offset } = readParameters(blobReadSchema, params)
     return blobStore.read(name, offset)
   }
   bulk.offer({ read: readCopy }, blobStoreTicket)
@@ -34,8 +34,8 @@ export function blobStoreCaller(self: string, blobStore: BlobStore, pool: LinkPo
     if (node === self) return await blobStore.handle(request, signal)
     const deadlineMs = request.type === 'copy' || request.type === 'verify' ? timerMaxMs : briefMs
     try {
-      await linked(pool, clock, node, signal)
-      return read(blobResponseSchema, await pool.call(node, 'agent.shelf', request, { signal, deadlineMs }))
+      await waitForLink(pool, clock, node, signal)
+      return readParameters(blobResponseSchema, await pool.call(node, 'agent.shelf', request, { signal, deadlineMs }))
     } catch (error) {
       throw asBroken(error)
     }

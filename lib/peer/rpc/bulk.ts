@@ -5,10 +5,10 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { Link, LinkPool, RpcHandler } from '../../overlay/transport/index.js'
-import { type Bulk, type Offer, offerSchema, type Served } from '../../protocol/contract/peers/bulk.js'
+import { type BulkOffer, type BulkSource, type BulkTransport, offerSchema } from '../../protocol/contract/peers/bulk.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
-import { linked } from './manager-calls.js'
-import { read } from './read-parameters.js'
+import { waitForLink } from './manager-calls.js'
+import { readParameters } from './read-parameters.js'
 
 export interface BulkDeps {
   readonly clock: Clock
@@ -31,21 +31,21 @@ const requestSchema = v.object({ offer: offerSchema, params: v.unknown(), hops: 
 const undialledMs = 60_000
 const itemBytesMax = 512 * 1024
 
-export class PeerBulk implements Bulk {
+export class PeerBulk implements BulkTransport {
   readonly #deps: BulkDeps
-  readonly #offers = new Map<string, Served>()
+  readonly #offers = new Map<string, BulkSource>()
   readonly #failedAtMs = new Map<string, number>()
 
   constructor(deps: BulkDeps) {
     this.#deps = deps
   }
 
-  offer(served: Served, ticket = randomBytes(16).toString('hex')): Offer & Disposable {
+  offer(served: BulkSource, ticket = randomBytes(16).toString('hex')): BulkOffer & Disposable {
     this.#offers.set(ticket, served)
     return { ...this.#deps.self(), ticket, [Symbol.dispose]: () => void this.#offers.delete(ticket) }
   }
 
-  async *read(offer: Offer, params: unknown, signal: AbortSignal, hops = 0): AsyncGenerator<Uint8Array> {
+  async *read(offer: BulkOffer, params: unknown, signal: AbortSignal, hops = 0): AsyncGenerator<Uint8Array> {
     if (offer.node === this.#deps.self().node) {
       for await (const chunk of this.#served(offer, 'read')(params, signal))
         for (let at = 0; at < chunk.length; at += itemBytesMax) yield chunk.subarray(at, at + itemBytesMax)
@@ -64,7 +64,7 @@ export class PeerBulk implements Bulk {
     }
   }
 
-  async write(offer: Offer, params: unknown, input: Parameters<Bulk['write']>[2], signal: AbortSignal, hops = 0) {
+  async write(offer: BulkOffer, params: unknown, input: Parameters<BulkTransport['write']>[2], signal: AbortSignal, hops = 0) {
     const chunks = (async function* () {
       yield* input
     })()
@@ -79,19 +79,19 @@ export class PeerBulk implements Bulk {
     }
   }
 
-  #served<Kind extends keyof Served>({ ticket }: Offer, kind: Kind): NonNullable<Served[Kind]> {
+  #served<Kind extends keyof BulkSource>({ ticket }: BulkOffer, kind: Kind): NonNullable<BulkSource[Kind]> {
     const served = this.#offers.get(ticket)
     const serve = served?.[kind]
     if (serve === undefined) throw broken('the node has restarted, or has ended the transfer')
-    return serve.bind(served) as NonNullable<Served[Kind]>
+    return serve.bind(served) as NonNullable<BulkSource[Kind]>
   }
 
-  async #wayTo(offer: Offer, hops: number, signal: AbortSignal): Promise<Way> {
+  async #wayTo(offer: BulkOffer, hops: number, signal: AbortSignal): Promise<Way> {
     const { clock, pool, manager, managers, self } = this.#deps
     if (hops >= hopsMax || (hops > 0 && manager() === undefined)) throw broken('no link leads to the node')
     const leader = manager()?.leaderNode()
     const isUndiallable = offer.address === '' || this.#failedAtMs.has(offer.address)
-    if (leader === self().node && isUndiallable) await linked(pool(), clock, offer.node, signal).catch(() => undefined) // a missing link is reported below
+    if (leader === self().node && isUndiallable) await waitForLink(pool(), clock, offer.node, signal).catch(() => undefined) // a missing link is reported below
     const direct = await this.#linkTo(offer)
     if (direct !== undefined) return direct
     const relays = managers().filter(({ node }) => (manager() === undefined ? pool().link(node) !== undefined : node === leader))
@@ -118,16 +118,16 @@ export class PeerBulk implements Bulk {
 
 export function installBulkHandlers(handlers: Map<string, RpcHandler>, bulk: PeerBulk): void {
   handlers.set('bulk.read', (value, { signal }) => {
-    const { offer, params, hops } = read(requestSchema, value)
+    const { offer, params, hops } = readParameters(requestSchema, value)
     return bulk.read(offer, params, signal, hops)
   })
   handlers.set('bulk.write', async (value, { signal, chunks }) => {
-    const { offer, params, hops } = read(requestSchema, value)
+    const { offer, params, hops } = readParameters(requestSchema, value)
     return (await bulk.write(offer, params, chunks, signal, hops)) ?? null
   })
 }
 
-function requestOf({ node, address, ticket }: Offer, params: unknown, hops: number): object {
+function requestOf({ node, address, ticket }: BulkOffer, params: unknown, hops: number): object {
   return { offer: { node, address, ticket }, params: params ?? null, hops: hops + 1 }
 }
 

@@ -16,7 +16,7 @@ import {
 } from '../../protocol/contract/control.js'
 import { callEnvelopeSchema, principalOf, streamEnvelopeSchema } from '../../protocol/contract/envelope.js'
 import { type Identity, outdatedClient } from '../../protocol/security/index.js'
-import { read } from './read-parameters.js'
+import { readParameters } from './read-parameters.js'
 
 export interface ControlHandlerDeps {
   readonly gate: ApiGate
@@ -45,7 +45,7 @@ function callHandler(method: UnaryMethod, { gate, manager }: ControlHandlerDeps)
   const { isBrief, token } = traits.effect === 'write' ? traits : {}
   return async (value, context) => {
     const { identity, link } = context
-    const envelope = read(callEnvelopeSchema, value)
+    const envelope = readParameters(callEnvelopeSchema, value)
     const { params, requestId, deadlineMs, forwarded, namespace, deploy } = envelope
     const own = manager()
     const signal = isBrief && own?.leading ? undefined : context.signal
@@ -79,7 +79,7 @@ function keyOf({ role, key }: Identity, manager: FullManager | undefined): KeyHo
 
 function streamHandler(method: StreamMethod, { gate, manager }: ControlHandlerDeps): RpcHandler {
   return (value, { identity, link, signal }) => {
-    const envelope = read(streamEnvelopeSchema, value)
+    const envelope = readParameters(streamEnvelopeSchema, value)
     const principal = principalOf(identity, link.remote, envelope, keyOf(identity, manager()))
     return gate.stream(envelope.forwarded ? 'forwarded' : 'link', method, envelope.params, signal, {
       principal,

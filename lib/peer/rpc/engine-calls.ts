@@ -5,17 +5,17 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { FilesReport } from '../../model/data/files.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
-import type { Bulk } from '../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../protocol/contract/peers/bulk.js'
 import type { RuntimeDriver } from '../../runtime/drivers/driver.js'
 import type { DataHost } from '../../runtime/drivers/engine-data.js'
 import type { EngineMethod, EngineStoreHost } from '../../runtime/drivers/engine-store.js'
-import { read } from './read-parameters.js'
+import { readParameters } from './read-parameters.js'
 
 const requestSchema = v.object({ method: v.string(), params: v.looseObject({}) })
 
 /** Handles `agent.engine`. Only managers may call it, and they have validated the parameters. */
 export async function callEngine(drivers: readonly RuntimeDriver[], request: unknown, signal: AbortSignal): Promise<unknown> {
-  const { method, params } = read(requestSchema, request)
+  const { method, params } = readParameters(requestSchema, request)
   const store = drivers.find(({ store }) => store !== undefined)?.store
   if ((method === 'findSlotVolumes' || method === 'holdVolumes') && store?.slots === undefined) return null
   const calls =
@@ -34,7 +34,7 @@ export async function callEngine(drivers: readonly RuntimeDriver[], request: unk
 /** Long enough for an election, so that a leader change does not reject a task. */
 const credentialsWithinMs = 30_000
 
-export function dataHost(caller: ControlCaller, ref: string, bulk: Bulk): DataHost {
+export function dataHost(caller: ControlCaller, ref: string, bulk: BulkTransport): DataHost {
   return {
     offer: (served) => bulk.offer(served),
     read: (offer, params, signal) => bulk.read(offer, params, signal),

@@ -1,6 +1,6 @@
 import { SkeinError } from '../../base/errors.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
-import { BoundedLines, isSearch, matching, searchLimit } from '../../protocol/contract/insight/log-search.js'
+import { BoundedLines, isSearch, matchingLines, searchLimit } from '../../protocol/contract/insight/log-search.js'
 import type { LogRequest, NodeLine } from '../../protocol/contract/insight/logs.js'
 import type { Agent } from '../../runtime/agent/index.js'
 import type { Ingress } from '../../runtime/ingress/index.js'
@@ -32,7 +32,7 @@ export function localLogs(
     return isSearch(request) ? searched((o) => ingress.accessLog(task, o), options, request) : ingress.accessLog(task, options)
   if (agent === undefined)
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `task ${task} is not on this node`, { kind: 'task', ref: task })
-  return isSearch(request) ? matching(agent.logs(task, options), request) : agent.logs(task, options)
+  return isSearch(request) ? matchingLines(agent.logs(task, options), request) : agent.logs(task, options)
 }
 
 /** Applies `tail` to the matches. Without it, one match more than the limit tells the leader that the response is cut. */
@@ -44,7 +44,7 @@ async function* searched(
   const now = new Date()
   const found = new BoundedLines({ ...searchLimit, lines: searchLimit.lines + 1 }, tail)
   const filter = request.follow ? { ...request, untilMs: now.getTime() - 1 } : request
-  for await (const line of matching(read({ ...options, follow: false }), filter)) found.add(line)
+  for await (const line of matchingLines(read({ ...options, follow: false }), filter)) found.add(line)
   yield* found.result().lines
-  if (request.follow) yield* matching(read({ ...options, since: now }), request)
+  if (request.follow) yield* matchingLines(read({ ...options, since: now }), request)
 }

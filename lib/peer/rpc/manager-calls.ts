@@ -35,7 +35,7 @@ const lineSchema = v.object({
 export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | 'observe'>, clock: Clock): Calls {
   return {
     async *remoteLogs(to, task, request, signal) {
-      await linked(pool, clock, to, signal)
+      await waitForLink(pool, clock, to, signal)
       const options = { signal, itemValuesMax: lineValuesMax }
       for await (const line of fromAnyRelease(request, (request) => pool.stream(to, 'agent.logs', { task, request }, options)))
         yield readLogLine(line)
@@ -58,7 +58,7 @@ export function engineSender(
 ): ManagerOptions['sendToEngine'] {
   return async (to, request, deadlineMs, signal) => {
     if (to === self) return await callEngine(drivers, request, signal)
-    await linked(pool, clock, to, signal)
+    await waitForLink(pool, clock, to, signal)
     return await pool.call(to, 'agent.engine', request, { deadlineMs, signal })
   }
 }
@@ -66,7 +66,7 @@ export function engineSender(
 export function proxyCaller(pool: LinkPool, clock: Clock, self: string, ingress: () => Ingress): ManagerOptions['callProxy'] {
   return async (to, request, signal) => {
     if (to === self) return await ingress().handleLeaderRequest(request)
-    await linked(pool, clock, to, signal)
+    await waitForLink(pool, clock, to, signal)
     return await pool.call(to, 'agent.proxy', request, { signal })
   }
 }
@@ -82,7 +82,7 @@ function readLogLine(value: unknown): v.InferOutput<typeof lineSchema> {
  * Waits up to `linkWithinMs` for a link to `node`. The pool alone would wait for a dead manager until the call's deadline.
  * @throws {SkeinError} ERR_SKEIN_UNREACHABLE, unless the signal has ended the wait
  */
-export async function linked(
+export async function waitForLink(
   pool: Pick<LinkPool, 'link' | 'observe'>,
   clock: Clock,
   node: string,

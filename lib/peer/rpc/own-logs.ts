@@ -11,9 +11,9 @@ import { gatherLogs, type LogScope, rejectConflicts } from '../../control/manage
 import { visibilityOf } from '../../control/manager/api/visibility.js'
 import { LogPosition } from '../../model/tasks/log-position.js'
 import { parseTaskId } from '../../model/tasks/task.js'
-import { sees } from '../../model/tenants/namespace.js'
+import { canSee } from '../../model/tenants/namespace.js'
 import type { StreamHead } from '../../protocol/contract/call.js'
-import type { ControlCaller, Params, Result, StreamMethod } from '../../protocol/contract/control.js'
+import type { ControlCaller, MethodParams, MethodResult, StreamMethod } from '../../protocol/contract/control.js'
 import type { LogLine, LogRequest } from '../../protocol/contract/insight/logs.js'
 import type { Agent } from '../../runtime/agent/index.js'
 
@@ -38,10 +38,10 @@ const overlapMs = 2_000
 const ownStreams: {
   readonly [M in StreamMethod]?: (
     deps: OwnLogsDeps,
-    params: Params<M>,
+    params: MethodParams<M>,
     signal?: AbortSignal,
     head?: StreamHead,
-  ) => AsyncIterable<Result<M>>
+  ) => AsyncIterable<MethodResult<M>>
 } = { logs }
 
 /** The relay, except that `ownStreams` do not depend on a manager. */
@@ -148,8 +148,8 @@ function scopeOf({ agent, self }: OwnLogsDeps, request: LogRequest, namespace: s
   const ref = request.service ?? attempt?.service ?? name
   const found = tasks.findLast(({ id, service, serviceName, spec }) =>
     id === task
-      ? sees(visibility, { ...spec, node: self().id })
-      : (service === ref || serviceName === ref) && sees(visibility, spec),
+      ? canSee(visibility, { ...spec, node: self().id })
+      : (service === ref || serviceName === ref) && canSee(visibility, spec),
   )
   const kept = attempt ? { slot: attempt.slot, generation: attempt.generation } : slot ? { slot: Number(slot) } : {}
   return found && { service: found.service, kept, tasks: () => [] }

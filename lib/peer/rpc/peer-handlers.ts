@@ -21,7 +21,7 @@ import { installSessionHandlers } from '../session/session-handlers.js'
 import { blobStoreHandler } from './blob-store-calls.js'
 import { installBulkHandlers, type PeerBulk } from './bulk.js'
 import { type ControlHandlerDeps, installControlHandlers } from './control-handlers.js'
-import { read } from './read-parameters.js'
+import { readParameters } from './read-parameters.js'
 import { taskHandler } from './task-access.js'
 import { handleUsageRequest, type OwnUsage } from './usage-calls.js'
 
@@ -78,7 +78,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, deps: PeerHan
     manager().desk.trustUpdates(mustRenew(identity) ? 'stranger' : 'member', signal),
   )
   installSessionHandlers(handlers, { manager, pool: deps.pool, clock: deps.clock })
-  handlers.set('agent.dial', (value) => deps.dial(read(dialRequestSchema, value)))
+  handlers.set('agent.dial', (value) => deps.dial(readParameters(dialRequestSchema, value)))
   handlers.set('agent.engine', (value, { signal }) => deps.engine(value, signal))
   handlers.set('agent.proxy', (value) => deps.ingress().handleLeaderRequest(value as ProxyRequest))
   installBulkHandlers(handlers, deps.bulk)
@@ -87,18 +87,18 @@ export function installHandlers(handlers: Map<string, RpcHandler>, deps: PeerHan
   handlers.set('agent.task', taskHandler(deps.agent))
   handlers.set('agent.usage', async (value) => handleUsageRequest(deps.usage, value))
   handlers.set('agent.logs', (value, { signal }) => {
-    const { task, request } = read(agentLogsSchema, value)
+    const { task, request } = readParameters(agentLogsSchema, value)
     return deps.localLogs(task, readParams('logs', request), signal)
   })
   handlers.set('ingress.ticket', async (value, { identity }) => deps.ingress().issueTicket(identity.node, value))
   handlers.set('machine.call', (value, { signal }) => manager().offers.machineHub.handleCall(value, signal))
-  handlers.set('vote.acknowledged', async (value) => manager().vote.acknowledged(read(v.number(), value)))
+  handlers.set('vote.acknowledged', async (value) => manager().vote.acknowledged(readParameters(v.number(), value)))
   handlers.set(
     'vote.stopping',
-    async (value, { identity }) => await manager().vote.record(identity.node, read(v.boolean(), value)),
+    async (value, { identity }) => await manager().vote.record(identity.node, readParameters(v.boolean(), value)),
   )
   handlers.set('raft.snapshot', async (value) => {
-    const { from, piece } = read(snapshotSchema, value)
+    const { from, piece } = readParameters(snapshotSchema, value)
     return await manager().raft.receiveSnapshotPiece(from, piece)
   })
 }

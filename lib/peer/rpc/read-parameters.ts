@@ -4,7 +4,7 @@ import { SkeinError } from '../../base/errors.js'
 import { knownFields } from '../../base/wire/index.js'
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function read<S extends v.GenericSchema>(schema: S, value: unknown): v.InferOutput<S> {
+export function readParameters<S extends v.GenericSchema>(schema: S, value: unknown): v.InferOutput<S> {
   const known = 'entries' in schema ? knownFields(value, schema.entries as object, 'parameters') : value
   const result = v.safeParse(schema, known)
   if (result.success) return result.output

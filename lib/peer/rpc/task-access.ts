@@ -5,8 +5,8 @@ import { SkeinError } from '../../base/errors.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import { type TaskCaller, taskRequestSchema, taskResponseSchema } from '../../protocol/contract/peers/task-access.js'
 import type { Agent } from '../../runtime/agent/index.js'
-import { linked } from './manager-calls.js'
-import { read } from './read-parameters.js'
+import { waitForLink } from './manager-calls.js'
+import { readParameters } from './read-parameters.js'
 
 type OwnAgent = () => Agent | undefined
 
@@ -16,7 +16,7 @@ const responseValuesMax = 64
 
 export function taskHandler(agent: OwnAgent): RpcHandler {
   return (value, { signal }) => {
-    const { task, request } = read(callSchema, value)
+    const { task, request } = readParameters(callSchema, value)
     return accessOf(agent).handle(task, request, signal)
   }
 }
@@ -24,9 +24,9 @@ export function taskHandler(agent: OwnAgent): RpcHandler {
 export function taskCaller(self: string, agent: OwnAgent, pool: LinkPool, clock: Clock): TaskCaller {
   return async function* (node, task, request, signal) {
     if (node === self) return yield* accessOf(agent).handle(task, request, signal)
-    await linked(pool, clock, node, signal)
+    await waitForLink(pool, clock, node, signal)
     for await (const response of pool.stream(node, 'agent.task', { task, request }, { signal, itemValuesMax: responseValuesMax }))
-      yield read(taskResponseSchema, response)
+      yield readParameters(taskResponseSchema, response)
   }
 }
 

@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import type { FullManager } from '../../features/manager-list.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { TaskUsageRow, UsageCaller, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
-import { read } from './read-parameters.js'
+import { readParameters } from './read-parameters.js'
 
 export interface OwnUsage {
   manager(): FullManager | undefined
@@ -19,7 +19,7 @@ const requestSchema = v.object({
 })
 
 export function handleUsageRequest(own: OwnUsage, value: unknown): unknown {
-  const request: UsageRequest = read(requestSchema, value)
+  const request: UsageRequest = readParameters(requestSchema, value)
   return request.type === 'tasks' ? own.taskUsage(request.services) : (own.manager()?.offers.usage.hour(request) ?? [])
 }
 

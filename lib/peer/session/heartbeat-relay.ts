@@ -8,8 +8,8 @@ import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { errorFromWire, errorToWire, type LinkPool } from '../../overlay/transport/index.js'
-import type { Observation, SessionApi } from '../../protocol/contract/peers/session.js'
-import { read } from '../rpc/read-parameters.js'
+import type { ObservationReport, SessionApi } from '../../protocol/contract/peers/session.js'
+import { readParameters } from '../rpc/read-parameters.js'
 import { observationSchema } from './observation-schema.js'
 
 export interface BeatRelayDeps {
@@ -23,7 +23,7 @@ interface Beat {
   readonly node: string
   readonly session: string
   readonly heardMs: number
-  readonly observation: Observation | undefined
+  readonly observation: ObservationReport | undefined
   readonly response: Deferred<RelayedResponse>
 }
 
@@ -58,7 +58,7 @@ const responsesSchema = v.array(
   ]),
 )
 
-export class BeatRelay {
+export class HeartbeatRelay {
   readonly #deps: BeatRelayDeps
   /** By leader. */
   readonly #gathered = new Map<string, Gathered>()
@@ -69,7 +69,7 @@ export class BeatRelay {
   }
 
   /** Resolves with what the leader answers. @throws as `SessionApi.beat` and `LinkPool.call` */
-  async beat(leader: string, node: string, session: string, observation?: Observation): Promise<RelayedResponse> {
+  async beat(leader: string, node: string, session: string, observation?: ObservationReport): Promise<RelayedResponse> {
     const gathered = this.#gathered.get(leader) ?? this.#begin(leader)
     const response = deferred<RelayedResponse>()
     gathered.beats.push({ node, session, heardMs: this.#deps.clock.now(), observation, response })
@@ -110,7 +110,10 @@ export class BeatRelay {
     }))
     try {
       const options = { deadlineMs: relayMs, channel: 'session' } as const
-      const responses = read(responsesSchema, await this.#deps.pool().call(leader, 'relay.beats', { beats: relayed }, options))
+      const responses = readParameters(
+        responsesSchema,
+        await this.#deps.pool().call(leader, 'relay.beats', { beats: relayed }, options),
+      )
       for (const [at, { response }] of beats.entries()) {
         const reply = responses[at]
         if (reply === undefined) response.reject(missingResponseError())
@@ -130,7 +133,7 @@ export class BeatRelay {
 
 /** The leader's handler for a batch. Returns one response for each heartbeat, in order. */
 export async function handleBeats(api: Pick<SessionApi, 'beat'>, value: unknown): Promise<readonly unknown[]> {
-  const { beats } = read(beatsSchema, value)
+  const { beats } = readParameters(beatsSchema, value)
   return await Promise.all(
     beats.map(async ({ node, session, agoMs, observation }) => {
       try {

@@ -10,7 +10,7 @@ import type { LinkPool } from '../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 
 /** The planner's input. Times are from the local clock. */
-export interface RebalanceView {
+export interface SessionRebalanceView {
   /** The worker's preferred manager; undefined if no manager is known. */
   readonly preferred: string | undefined
   /** The manager that currently carries the session. */
@@ -24,7 +24,7 @@ export interface RebalanceView {
   readonly nowMs: number
 }
 
-export interface RebalancePlan {
+export interface SessionRebalancePlan {
   /** `try`: open a link to `preferred`. `move`: the link is stable, so move the session. `give-up`: release the link. */
   readonly action: 'none' | 'try' | 'move' | 'give-up'
   readonly checkAtMs: number
@@ -42,7 +42,7 @@ const trialCheckMs = 500
 const idleCheckMs = 5_000
 
 /** The next step, and when to plan again. Pure. */
-export function planRebalance({ preferred, through, sinceMs, draw, trial, nowMs }: RebalanceView): RebalancePlan {
+export function planRebalance({ preferred, through, sinceMs, draw, trial, nowMs }: SessionRebalanceView): SessionRebalancePlan {
   if (preferred === undefined || preferred === through) return { action: 'none', checkAtMs: nowMs + idleCheckMs }
   const goAtMs = sinceMs + settleMs + draw * spreadMs
   if (nowMs < goAtMs) return { action: 'none', checkAtMs: Math.min(goAtMs, nowMs + idleCheckMs) }

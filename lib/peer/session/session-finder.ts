@@ -12,7 +12,7 @@ import type {
   Assignments,
   BeatResponse,
   ManagerAddress,
-  Observation,
+  ObservationReport,
   SessionApi,
   SessionHello,
   SessionOpened,
@@ -313,7 +313,7 @@ export class SessionFinder {
   }
 
   /** Heartbeats use their own channel, so that large messages cannot make this node look silent. */
-  async #beat(manager: string, session: string, observation?: Observation): Promise<unknown> {
+  async #beat(manager: string, session: string, observation?: ObservationReport): Promise<unknown> {
     const params = { session, ...(observation && { observation }) }
     return await this.#deps.pool.call(manager, 'session.beat', params, { deadlineMs: callMs, channel: 'session' })
   }

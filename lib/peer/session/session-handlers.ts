@@ -21,8 +21,8 @@ import {
   type SessionOpened,
   type TaskReport,
 } from '../../protocol/contract/peers/session.js'
-import { read } from '../rpc/read-parameters.js'
-import { BeatRelay, handleBeats } from './heartbeat-relay.js'
+import { readParameters } from '../rpc/read-parameters.js'
+import { HeartbeatRelay, handleBeats } from './heartbeat-relay.js'
 import { observationSchema } from './observation-schema.js'
 import { leaderWaitMs } from './session-finder.js'
 
@@ -91,7 +91,7 @@ type SessionMethod = keyof SessionApi
 export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: SessionHandlerDeps): void {
   const { manager, pool } = deps
 
-  const beats = new BeatRelay(deps)
+  const beats = new HeartbeatRelay(deps)
   const perform = async (
     method: Exclude<SessionMethod, 'assignments' | 'beat'>,
     node: string,
@@ -100,15 +100,15 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
     const api = manager().sessions()
     if (method === 'open') return await api.open(node, helloOf(params))
     if (method === 'report') {
-      const { session, reports } = read(reportsSchema, params)
+      const { session, reports } = readParameters(reportsSchema, params)
       return await api.report(node, session, reports.map(known))
     }
-    const { session, tasks } = read(leaveSchema, params)
+    const { session, tasks } = readParameters(leaveSchema, params)
     await api.leave(node, session, tasks)
     return null
   }
   const listen = (node: string, params: unknown, signal: AbortSignal): AsyncIterable<unknown> => {
-    const { session, takesPieces } = read(listenSchema, params)
+    const { session, takesPieces } = readParameters(listenSchema, params)
     const messages = manager().sessions().assignments(node, session, signal)
     return takesPieces ? inPieces(messages) : messages
   }
@@ -128,7 +128,7 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
       return method === 'open' && leader !== undefined ? { ...(response as SessionOpened), leader } : response
     })
     handlers.set(`relay.${method}`, async (value, { signal }) => {
-      const { node, params } = read(relayedSchema, value)
+      const { node, params } = readParameters(relayedSchema, value)
       if (method === 'open') await manager().servingWithin(leaderWaitMs, signal)
       // Forward at most once: two managers that each take the other for the leader would loop.
       return await perform(method, node, params)
@@ -136,20 +136,20 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
   }
   // Do not read `signal` here: heartbeats are the most frequent call, and creating a signal costs more than handling one.
   handlers.set('session.beat', async (params, { identity }) => {
-    const { session, observation } = read(beatSchema, params)
+    const { session, observation } = readParameters(beatSchema, params)
     const leader = relayTo(manager())
     if (leader === undefined) return await manager().sessions().beat(identity.node, session, undefined, observation)
     return await passedOn(beats.beat(leader, identity.node, session, observation))
   })
   handlers.set('relay.beats', async (value) => await handleBeats(manager().sessions(), value))
   handlers.set('session.assignments', (input, { identity, signal }) => {
-    const params = read(listenSchema, input)
+    const params = readParameters(listenSchema, input)
     const leader = relayTo(manager())
     if (leader === undefined) return listen(identity.node, params, signal)
     return relayed(pool().stream(leader, 'relay.assignments', { node: identity.node, params }, { signal }))
   })
   handlers.set('relay.assignments', (value, { signal }) => {
-    const { node, params } = read(relayedSchema, value)
+    const { node, params } = readParameters(relayedSchema, value)
     return listen(node, params, signal)
   })
 }
@@ -188,11 +188,11 @@ function lostLeader(error: unknown): unknown {
 
 function parseParams(method: 'open' | 'report' | 'leave', params: unknown): unknown {
   if (method === 'open') return helloOf(params)
-  return method === 'report' ? read(reportsSchema, params) : read(leaveSchema, params)
+  return method === 'report' ? readParameters(reportsSchema, params) : readParameters(leaveSchema, params)
 }
 
 function helloOf(params: unknown): SessionHello {
-  const hello = read(helloSchema, params)
+  const hello = readParameters(helloSchema, params)
   return { ...hello, reports: hello.reports.map(known) }
 }
 

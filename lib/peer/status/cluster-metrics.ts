@@ -8,7 +8,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import { brokenTunnelsOf } from '../../protocol/store/resources/routed/tunnels.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 import type { Metrics } from '../types.js'
 import { backupMetrics, cacheMetrics, queueMetrics, volumeMetrics, workloadMetrics } from './workload-metrics.js'
 
@@ -38,7 +38,11 @@ export async function leaderMetrics(cluster: Cluster, manager: FullManager, cloc
   }
 }
 
-export function clusterMetrics(view: View, services: readonly Service[], certificates: readonly RouteCertificate[]): Metrics {
+export function clusterMetrics(
+  view: StoreView,
+  services: readonly Service[],
+  certificates: readonly RouteCertificate[],
+): Metrics {
   return {
     skein_nodes: countBy(nodeStates, view.nodes(), ({ state }) => state),
     skein_tasks: countBy(taskStates, view.tasks(), ({ observed }) => observed),
@@ -50,7 +54,7 @@ export function clusterMetrics(view: View, services: readonly Service[], certifi
   }
 }
 
-export function routedMetrics(view: View): MetricValues {
+export function routedMetrics(view: StoreView): MetricValues {
   return {
     skein_network_unreachable: view.routedNetworks().flatMap((network) =>
       brokenTunnelsOf(view, network.id).map(({ nodes: [node, other] }) => ({

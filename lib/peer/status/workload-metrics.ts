@@ -19,10 +19,10 @@ import type { Service } from '../../protocol/contract/service-state.js'
 import { sizesByName } from '../../protocol/store/resources/disk/queries.js'
 import { copiesOf } from '../../protocol/store/resources/transfer/queries.js'
 import { namespaceOfData } from '../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
-export interface Workloads {
-  readonly view: View
+export interface WorkloadMetricsInput {
+  readonly view: StoreView
   readonly wallMs: number
   readonly services: readonly Service[]
   readonly nodes: readonly Node[]
@@ -33,7 +33,15 @@ export interface Workloads {
 
 type Measures<Item> = Readonly<Record<string, (item: Item) => number | boolean | undefined>>
 
-export function workloadMetrics({ view, wallMs, services, nodes, usage, problems, restartsOf }: Workloads): MetricValues {
+export function workloadMetrics({
+  view,
+  wallMs,
+  services,
+  nodes,
+  usage,
+  problems,
+  restartsOf,
+}: WorkloadMetricsInput): MetricValues {
   const duties = [...view.leases.duties()].filter((duty) => !view.leases.isIdle(nameKey(duty)))
   const ofService = (item: InNamespace & { readonly name: string }): MetricLabels => labelsOf(item, { service: item.name })
   const ofNode = ({ name }: { readonly name: string }): MetricLabels => ({ node: name })
@@ -98,7 +106,7 @@ export function workloadMetrics({ view, wallMs, services, nodes, usage, problems
   }
 }
 
-export function volumeMetrics(view: View, wallMs: number): MetricValues {
+export function volumeMetrics(view: StoreView, wallMs: number): MetricValues {
   const statsOf = dataStatsOf(view, wallMs)
   const names = new Set([...Array.from(view.volumes(), ({ name }) => name), ...sizesByName(view).keys()])
   const volumes = [...names].map((name) => ({ name, ...inNamespace(namespaceOfData(view, name)), ...statsOf(name) }))
@@ -114,7 +122,7 @@ export function volumeMetrics(view: View, wallMs: number): MetricValues {
   )
 }
 
-export function backupMetrics(view: View, wallMs: number): MetricValues {
+export function backupMetrics(view: StoreView, wallMs: number): MetricValues {
   const { lastGood, schedule } = backupStatus(view, wallMs)
   return {
     ...(lastGood && {
@@ -177,7 +185,7 @@ function secondsOf(date: Date | undefined): number | undefined {
 }
 
 /** A pause or a rollback that a person has asked for is no failure. */
-function hasFailedRollout(view: View, { id, rollout, gate }: Service): boolean {
+function hasFailedRollout(view: StoreView, { id, rollout, gate }: Service): boolean {
   if (gate?.state === 'failed') return true
   if (rollout?.phase === 'paused') return view.service(id)?.rollout?.isPausedByRequest !== true
   return rollout?.rollback?.isAutomatic === true && rollout.isDismissed !== true
@@ -191,7 +199,7 @@ function hasFailedRun({ state, runs = [] }: NonNullable<Service['job']>): boolea
 }
 
 /** 0 if the job has never succeeded. A one-off job has no record of runs, but its tasks show when it ended. */
-function lastSuccessMs(view: View, { id, job }: Service): number {
+function lastSuccessMs(view: StoreView, { id, job }: Service): number {
   if (job?.lastSuccessAt !== undefined || job?.state !== 'succeeded') return job?.lastSuccessAt?.getTime() ?? 0
   let endMs = 0
   for (const task of view.tasksOfService(id)) if (task.observed === 'complete') endMs = Math.max(endMs, task.observedAtMs)

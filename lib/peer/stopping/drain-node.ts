@@ -16,7 +16,7 @@ export interface DrainOptions {
   /** Aborts once no quorum remains to move the tasks. */
   readonly quorumGone?: AbortSignal
   /**
-   * Records that an active node is drained only in order to stop, so that `Undraining` reverts it. Called before the drain,
+   * Records that an active node is drained only in order to stop, so that `NodeReactivator` reverts it. Called before the drain,
    * because the process may be killed or the response lost.
    */
   draining(): Promise<void>

@@ -4,9 +4,9 @@ import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import type { Manager } from '../../control/manager/index.js'
 import { hasHandBack, unfinishedWork } from '../../protocol/store/resources/lease/queries.js'
-import type { View } from '../../protocol/store/view.js'
+import type { StoreView } from '../../protocol/store/view.js'
 
-export interface QuorumView {
+export interface StopQuorumView {
   readonly self: string
   /** This manager removes itself from the voters, so a smaller majority is enough afterwards. */
   readonly leavesForGood: boolean
@@ -17,7 +17,7 @@ export interface QuorumView {
   readonly isEarly: boolean
 }
 
-export interface QuorumDeps extends Pick<QuorumView, 'leavesForGood'> {
+export interface QuorumDeps extends Pick<StopQuorumView, 'leavesForGood'> {
   readonly manager: Pick<Manager, 'node' | 'store' | 'vote' | 'voters'>
   readonly clock: Clock
   /** When the peer's stop began, and when its time is over. */
@@ -33,7 +33,7 @@ const recordedWithinMs = 1_000
 const pollIntervalMs = 20
 
 /** Whether this manager's exit would end a quorum that a stopping process still needs. Pure. */
-export function mustStay(view: QuorumView): boolean {
+export function mustStay(view: StopQuorumView): boolean {
   if (!isInQuorum(view)) return false
   const { self, leavesForGood, voters, busy, isEarly } = view
   const others = voters.filter(({ node }) => node !== self)
@@ -44,7 +44,7 @@ export function mustStay(view: QuorumView): boolean {
   return busy.some(({ node, hasAnnounced }) => node !== self && (hasAnnounced || isEarly))
 }
 
-function isInQuorum({ self, voters }: QuorumView): boolean {
+function isInQuorum({ self, voters }: StopQuorumView): boolean {
   const present = voters.filter(({ node, isPresent }) => node === self || isPresent)
   return present.some(({ node }) => node === self) && present.length * 2 > voters.length
 }
@@ -65,7 +65,7 @@ export async function keepQuorum(deps: QuorumDeps): Promise<void> {
   }
 }
 
-function viewOf({ manager, clock, beganMs, leavesForGood, isPresent }: QuorumDeps): QuorumView {
+function viewOf({ manager, clock, beganMs, leavesForGood, isPresent }: QuorumDeps): StopQuorumView {
   const view = manager.store.view()
   return {
     self: manager.node,
@@ -78,7 +78,7 @@ function viewOf({ manager, clock, beganMs, leavesForGood, isPresent }: QuorumDep
   }
 }
 
-function busyIn(view: View): QuorumView['busy'] {
+function busyIn(view: StoreView): StopQuorumView['busy'] {
   return [...view.leases.all()].flatMap(({ id, node, stopping = [] }) => {
     const work = unfinishedWork(view, id)
     return work.size === 0 ? [] : { node, hasAnnounced: stopping.some((each) => work.has(each)) }

@@ -10,7 +10,7 @@ export interface UndrainingDeps extends Pick<DrainOptions, 'node' | 'nodes' | 'c
 const againMs = 5_000
 
 /** Reactivates a node that drained itself in order to stop. Retries in the background if the write fails at startup. */
-export class Undraining {
+export class NodeReactivator {
   readonly #deps: UndrainingDeps
   readonly #stopping = new AbortController()
   #work: Promise<void> = Promise.resolve()

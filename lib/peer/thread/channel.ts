@@ -4,11 +4,11 @@ import type { MessagePort } from 'node:worker_threads'
 import { whenAborted } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { realTimers } from '../../base/timers.js'
-import { type ByteCounter, pack, packError, unpack } from './values.js'
+import { type ByteCounter, packError, packThreadValue, unpackThreadValue } from './values.js'
 
 /** A method takes one argument, and a signal if its caller gave one. */
 export type Methods<T> = { readonly [M in keyof T]: (argument: never, signal: never) => unknown }
-export type Argument<F> = F extends (...all: infer All) => unknown ? All[0] : never
+export type FirstArgument<F> = F extends (...all: infer All) => unknown ? All[0] : never
 export type CallResult<F> = F extends (...all: never[]) => infer Value ? Awaited<Value> : never
 
 type SignalState = 'none' | 'live' | 'aborted'
@@ -19,7 +19,7 @@ type Message =
 /** A burst travels in several messages, so the other side can begin while this side still sends. */
 const batchMax = 256
 
-export class CallChannel<Own, Other extends Methods<Other>> {
+export class ThreadChannel<Own, Other extends Methods<Other>> {
   readonly #port: MessagePort
   readonly #methods: Record<string, (argument: unknown, signal?: AbortSignal) => unknown> = {}
   readonly #pending = new Map<number, Deferred<unknown>>()
@@ -44,19 +44,25 @@ export class CallChannel<Own, Other extends Methods<Other>> {
 
   /** Runs a method of this side. */
   run(method: string, argument: unknown, signal?: AbortSignal): unknown {
-    return this.#methods[method]?.(unpack(argument), signal)
+    return this.#methods[method]?.(unpackThreadValue(argument), signal)
   }
 
   /** An abort is passed on, and the other side decides how the call ends. */
   async call<M extends keyof Other & string>(
     method: M,
-    argument?: Argument<Other[M]>,
+    argument?: FirstArgument<Other[M]>,
     signal?: AbortSignal,
     counter?: ByteCounter,
   ): Promise<CallResult<Other[M]>> {
     if (this.#closed !== undefined) throw this.#closed
     const [id, response] = [++this.#lastId, deferred<unknown>()]
-    this.#send(['call', id, pack(argument, counter), method, signal === undefined ? 'none' : signal.aborted ? 'aborted' : 'live'])
+    this.#send([
+      'call',
+      id,
+      packThreadValue(argument, counter),
+      method,
+      signal === undefined ? 'none' : signal.aborted ? 'aborted' : 'live',
+    ])
     this.#pending.set(id, response)
     const unlisten = whenAborted(signal, () => this.#send(['abort', id, undefined]))
     try {
@@ -68,7 +74,11 @@ export class CallChannel<Own, Other extends Methods<Other>> {
   }
 
   /** A call that fails only when the other side has ended, and then no longer matters. Never rejects. */
-  async notify<M extends keyof Other & string>(method: M, argument?: Argument<Other[M]>, counter?: ByteCounter): Promise<void> {
+  async notify<M extends keyof Other & string>(
+    method: M,
+    argument?: FirstArgument<Other[M]>,
+    counter?: ByteCounter,
+  ): Promise<void> {
     await this.call(method, argument, undefined, counter).catch(() => undefined)
   }
 
@@ -83,7 +93,7 @@ export class CallChannel<Own, Other extends Methods<Other>> {
     const [, id, value] = message
     if (message[0] === 'call') void this.#respond(id, message[3], value, message[4])
     else if (message[0] === 'abort') this.#serving.get(id)?.abort()
-    else this.#pending.get(id)?.[message[0]](unpack(value))
+    else this.#pending.get(id)?.[message[0]](unpackThreadValue(value))
   }
 
   async #respond(id: number, method: string, argument: unknown, state: SignalState): Promise<void> {
@@ -91,7 +101,7 @@ export class CallChannel<Own, Other extends Methods<Other>> {
     if (controller !== undefined) this.#serving.set(id, controller)
     if (state === 'aborted') controller?.abort()
     try {
-      this.#send(['resolve', id, pack(await this.run(method, argument, controller?.signal))])
+      this.#send(['resolve', id, packThreadValue(await this.run(method, argument, controller?.signal))])
     } catch (error) {
       this.#send(['reject', id, packError(error)])
     }

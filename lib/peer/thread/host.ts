@@ -9,18 +9,18 @@ import { type LeaseRenewal, leaseLost } from '../../features/coordination/lease-
 import { openLease } from '../../features/coordination/renewer.js'
 import { deathGraceMs } from '../../model/apps/lease.js'
 import { type ApiDeps, depsIn } from '../client/namespace-apis.js'
-import { type Argument, CallChannel } from './channel.js'
+import { type FirstArgument, ThreadChannel } from './channel.js'
 import { watchHangs } from './hang-watch.js'
-import { Outbox } from './outbox.js'
-import { type AppCalls, cell, type ThreadCalls, type ThreadData, type Urgent } from './protocol.js'
-import { pack, packError } from './values.js'
+import { ThreadOutbox } from './outbox.js'
+import { type AppCalls, sharedCells, type ThreadCalls, type ThreadData, type UrgentMessage } from './protocol.js'
+import { packError, packThreadValue } from './values.js'
 
 /** How far a stream runs ahead of its reader. Beyond that, its source treats the app as any slow reader. */
 const aheadMax = { items: 256, bytes: 1024 * 1024 }
 
-export class Host {
-  readonly channel: CallChannel<ThreadCalls, AppCalls>
-  readonly outbox = new Outbox((notices) => this.channel.notify('notices', notices))
+export class ThreadHost {
+  readonly channel: ThreadChannel<ThreadCalls, AppCalls>
+  readonly outbox = new ThreadOutbox((notices) => this.channel.notify('notices', notices))
   readonly leases = new Map<number, LeaseRenewal>()
   readonly logger: Logger
   /** Called when `hangReason` has changed, and after each `hangMs` of a hang. */
@@ -34,7 +34,7 @@ export class Host {
 
   constructor(data: ThreadData) {
     this.#data = data
-    this.channel = new CallChannel(data.ports.calls)
+    this.channel = new ThreadChannel(data.ports.calls)
     const to = (level: keyof Logger) => (fields: object, message: string) =>
       this.outbox.push({ type: 'log', level, fields, words: message })
     this.logger = data.hasLogger
@@ -58,7 +58,7 @@ export class Host {
       clock: systemClock,
       hangMs,
       ping: () => this.channel.notify('ping'),
-      ticks: () => Atomics.load(cells, cell.turns),
+      ticks: () => Atomics.load(cells, sharedCells.turns),
       changed: (state) => this.#appIs(state),
     })
   }
@@ -87,26 +87,26 @@ export class Host {
     }
   }
 
-  urgent(message: Urgent): void {
-    this.#data.ports.urgent.postMessage(pack(message))
+  urgent(message: UrgentMessage): void {
+    this.#data.ports.urgent.postMessage(packThreadValue(message))
   }
 
-  count(what: Exclude<keyof typeof cell, 'beatMs'>): void {
-    Atomics.add(this.#data.cells, cell[what], 1)
-    Atomics.notify(this.#data.cells, cell[what])
+  count(what: Exclude<keyof typeof sharedCells, 'beatMs'>): void {
+    Atomics.add(this.#data.cells, sharedCells[what], 1)
+    Atomics.notify(this.#data.cells, sharedCells[what])
   }
 
   #respond(method: string, argument: unknown): void {
     const port = this.#data.ports.questions
     try {
-      port.postMessage(['returned', pack(this.channel.run(method, argument))])
+      port.postMessage(['returned', packThreadValue(this.channel.run(method, argument))])
     } catch (error) {
       port.postMessage(['threw', packError(error)])
     }
     this.count('responses')
   }
 
-  async #openLease(deps: ApiDeps, { id: to, terms, namespace }: Argument<ThreadCalls['openLease']>) {
+  async #openLease(deps: ApiDeps, { id: to, terms, namespace }: FirstArgument<ThreadCalls['openLease']>) {
     const lease = await openLease(namespace === undefined ? deps : depsIn(namespace, deps), terms, this.#stopping)
     const endBeats = this.#beats.add(() => this.#beat())
     this.#beat()
@@ -130,7 +130,7 @@ export class Host {
   }
 
   #beat(): void {
-    Atomics.store(this.#data.cells, cell.beatMs, systemClock.now())
+    Atomics.store(this.#data.cells, sharedCells.beatMs, systemClock.now())
   }
 
   #appIs(state: 'hangs' | 'runs'): void {

@@ -1,13 +1,13 @@
 /** Within the thread: runs the peer, and serves its members to `threaded-peer`. */
 import { deferred } from '../../base/async/deferred.js'
-import type { Holders } from '../client/app-side.js'
+import type { LeaseHolders } from '../client/app-side.js'
 import type { ApiDeps } from '../client/namespace-apis.js'
 import { type RemoteApp, startPeer } from '../peer.js'
 import type { Peer, PeerEvents } from '../types.js'
-import { type PeerState, started } from '../wiring/peer-state.js'
-import type { Argument } from './channel.js'
-import type { Host } from './host.js'
-import type { PeerProperties, Readings, ThreadCalls } from './protocol.js'
+import { type PeerState, requireStarted } from '../wiring/peer-state.js'
+import type { FirstArgument } from './channel.js'
+import type { ThreadHost } from './host.js'
+import type { PeerProperties, PeerReadings, ThreadCalls } from './protocol.js'
 
 /** `stall` is measured in the app. */
 const forwarded = { leader: 0, role: 0, member: 0 } satisfies Record<Exclude<keyof PeerEvents, 'stall'>, 0>
@@ -15,18 +15,21 @@ const forwarded = { leader: 0, role: 0, member: 0 } satisfies Record<Exclude<key
 /** A hung app's peer that is elected leads this long. With less, a cluster whose apps all hang would do little but elect. */
 const hungLeadMs = 5_000
 
-export class HostedPeer implements RemoteApp, Holders {
+export class HostedPeer implements RemoteApp, LeaseHolders {
   hasLeaderWork = false
-  readonly #host: Host
+  readonly #host: ThreadHost
   #state: PeerState | undefined
   #term: number | undefined
   #cancelHandOver: (() => void) | undefined
 
-  constructor(host: Host) {
+  constructor(host: ThreadHost) {
     this.#host = host
   }
 
-  async start({ options, network }: Argument<ThreadCalls['startPeer']>, signal: AbortSignal | undefined): Promise<Readings> {
+  async start(
+    { options, network }: FirstArgument<ThreadCalls['startPeer']>,
+    signal: AbortSignal | undefined,
+  ): Promise<PeerReadings> {
     const { channel, logger } = this.#host
     const inApp = (name: 'join' | 'passphrase') =>
       typeof options[name] === 'function' ? () => channel.call('run', name) as Promise<string> : options[name]
@@ -34,11 +37,11 @@ export class HostedPeer implements RemoteApp, Holders {
     const peer = await startPeer(network === undefined ? {} : (await import(network)).network, own, this)
     this.#host.hangObservers.add(() => this.#handOverIfHung())
     this.#serveMembers(peer)
-    this.#serveEndpoints(peer, started(this.#state, 'peer'))
+    this.#serveEndpoints(peer, requireStarted(this.#state, 'peer'))
     return this.#readings(peer)
   }
 
-  attach(deps: ApiDeps, state: PeerState): Holders {
+  attach(deps: ApiDeps, state: PeerState): LeaseHolders {
     this.#state = state
     this.#host.serveCluster(deps)
     return this
@@ -86,7 +89,7 @@ export class HostedPeer implements RemoteApp, Holders {
       facts: () => this.#properties(peer),
       status: () => peer.status(),
       metrics: () => peer.metrics(),
-      link: (o) => started(peer.dashboard, 'dashboard').link(o),
+      link: (o) => requireStarted(peer.dashboard, 'dashboard').link(o),
       listen(event) {
         if (withoutListeners.delete(event)) peer.on(event, (value: unknown) => outbox.push({ type: 'event', event, value }))
       },
@@ -94,7 +97,7 @@ export class HostedPeer implements RemoteApp, Holders {
   }
 
   #serveEndpoints(peer: Peer, state: PeerState): void {
-    const [host, { endpoints, networks }, { names }] = [this.#host, state.theGossip(), started(state.ingress, 'ingress')]
+    const [host, { endpoints, networks }, { names }] = [this.#host, state.theGossip(), requireStarted(state.ingress, 'ingress')]
     const { catalog, silentNodes, openGateway, openAddress, countRequests } = names.clientsDeps
     const announced = new Map<string, Disposable>()
     catalog.observe(() => host.count('catalog'))
@@ -118,7 +121,7 @@ export class HostedPeer implements RemoteApp, Holders {
     })
   }
 
-  #readings(peer: Peer): Readings {
+  #readings(peer: Peer): PeerReadings {
     return { facts: this.#properties(peer), status: peer.status(), metrics: peer.metrics() }
   }
 

@@ -1,23 +1,23 @@
 /** The log lines and events that wait for the app. One batch is under way at a time, so a blocked app costs bounded memory. */
 import { BoundedQueue } from '../../base/async/bounded-queue.js'
-import type { Notice } from './protocol.js'
+import type { ThreadNotice } from './protocol.js'
 
 /** Beyond this number the oldest is dropped, so the app still learns the present state. */
 const noticesMax = 10_000
 /** Log lines are dropped from this backlog on, so that they never displace an event. */
 const backlogMax = { debug: 1_000, info: 1_000, warn: 2_000, error: 3_000 }
 
-export class Outbox {
+export class ThreadOutbox {
   /** Resolves when nothing waits. */
   sent: Promise<void> | undefined
-  readonly #waiting = new BoundedQueue<Notice>(noticesMax, 'drop-oldest')
-  readonly #send: (notices: readonly Notice[]) => Promise<void>
+  readonly #waiting = new BoundedQueue<ThreadNotice>(noticesMax, 'drop-oldest')
+  readonly #send: (notices: readonly ThreadNotice[]) => Promise<void>
 
-  constructor(send: (notices: readonly Notice[]) => Promise<void>) {
+  constructor(send: (notices: readonly ThreadNotice[]) => Promise<void>) {
     this.#send = send
   }
 
-  push(notice: Notice): void {
+  push(notice: ThreadNotice): void {
     if (notice.type === 'log' && this.#waiting.size >= backlogMax[notice.level]) this.#waiting.dropped++
     else this.#waiting.push(notice)
     this.sent ??= this.#sendAll()

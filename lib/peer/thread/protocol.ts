@@ -4,7 +4,7 @@ import type { Logger } from '../../base/logger.js'
 import type { HolderDeps } from '../../features/coordination/deps.js'
 import type { LeaseRenewal, LeaseTerms, Renewal } from '../../features/coordination/lease-renewal.js'
 import type { CatalogUpdate } from '../../model/traffic/catalog.js'
-import type { Grant } from '../../protocol/contract/apps/leases.js'
+import type { ClaimGrant } from '../../protocol/contract/apps/leases.js'
 import type { CallHead, StreamHead } from '../../protocol/contract/call.js'
 import type { StreamMethod, UnaryMethod } from '../../protocol/contract/control.js'
 import type { Endpoint, EndpointFilter } from '../../protocol/contract/networks.js'
@@ -13,7 +13,7 @@ import type { ServiceClientsDeps } from '../../runtime/ingress/app/service-clien
 import type { PeerOptions } from '../options.js'
 import type { Dashboard, Metrics, Peer, PeerEvents } from '../types.js'
 
-export interface Ports {
+export interface ThreadPorts {
   readonly calls: MessagePort
   /** Calls for whose response the app blocks. */
   readonly questions: MessagePort
@@ -22,7 +22,7 @@ export interface Ports {
 }
 
 export interface ThreadData {
-  readonly ports: Ports
+  readonly ports: ThreadPorts
   readonly cells: Int32Array
   readonly hangMs: number
   readonly hasLogger: boolean
@@ -31,18 +31,18 @@ export interface ThreadData {
 }
 
 /** Offsets in shared memory. `beatMs` is the thread's clock, cut to 32 bits. The others count responses, changes and the app's turns. */
-export const cell = { responses: 0, beatMs: 1, catalog: 2, endpoints: 3, turns: 4 } as const
+export const sharedCells = { responses: 0, beatMs: 1, catalog: 2, endpoints: 3, turns: 4 } as const
 
 /** `to` is the number that the app gave a lease, or a stream under a lease. */
-export type Urgent =
+export type UrgentMessage =
   | { readonly type: 'renewed'; readonly to: number; readonly renewal: Renewal }
-  | { readonly type: 'granted'; readonly to: number; readonly grant: Grant }
+  | { readonly type: 'granted'; readonly to: number; readonly grant: ClaimGrant }
   | { readonly type: 'ended'; readonly to: number; readonly reason: unknown }
   | { readonly type: 'item'; readonly to: number; readonly item: unknown }
   | { readonly type: 'leads'; readonly term: number | undefined }
   | { readonly type: 'died'; readonly cause: unknown }
 
-export type Notice =
+export type ThreadNotice =
   | { readonly type: 'log'; readonly level: keyof Logger; readonly fields: object; readonly words: string }
   | { readonly type: 'event'; readonly event: keyof PeerEvents; readonly value: unknown }
   | { readonly type: 'task left'; readonly task: string }
@@ -55,7 +55,7 @@ export interface PeerProperties extends Pick<Peer, 'id' | 'name' | 'role' | 'add
 }
 
 /** What a peer still answers after its thread has ended. */
-export interface Readings {
+export interface PeerReadings {
   readonly facts: PeerProperties
   readonly status: Status
   readonly metrics: Metrics
@@ -76,12 +76,12 @@ export interface ThreadCalls
   startPeer(
     start: { readonly options: PeerOptions; readonly network: string | undefined },
     signal?: AbortSignal,
-  ): Promise<Readings>
+  ): Promise<PeerReadings>
   startClient(
     start: { readonly url: string; readonly discover: boolean; readonly rereads: boolean },
     signal?: AbortSignal,
   ): Promise<ReturnType<HolderDeps['self']>>
-  ended(): Promise<{ readonly failure: unknown; readonly readings: Readings }>
+  ended(): Promise<{ readonly failure: unknown; readonly readings: PeerReadings }>
   /** Resolves when the app has all notices. */
   flush(): Promise<void>
   ping(): void
@@ -106,7 +106,7 @@ export interface ThreadCalls
 
 export interface AppCalls {
   ping(): void
-  notices(notices: readonly Notice[]): void
+  notices(notices: readonly ThreadNotice[]): void
   /** Resolves when the reader has taken the item. */
   item(item: readonly [stream: number, value: unknown]): Promise<void> | undefined
   run(name: AppFunction): Promise<string | undefined>

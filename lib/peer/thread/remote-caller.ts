@@ -6,13 +6,13 @@ import { type ControlCaller, traitsOf, unknownOutcome } from '../../protocol/con
 import type { ApiDeps } from '../client/namespace-apis.js'
 import { callClockOver } from './call-clock.js'
 import { RemoteLease } from './remote-lease.js'
-import type { Thread } from './thread.js'
+import type { ThreadHandle } from './thread.js'
 
 export class RemoteCaller implements ControlCaller {
-  readonly #thread: Thread
+  readonly #thread: ThreadHandle
   readonly #readers = new Map<number, (value: unknown) => Promise<void>>()
 
-  constructor(thread: Thread) {
+  constructor(thread: ThreadHandle) {
     this.#thread = thread
     thread.channel.serve({ item: ([id, value]) => this.#readers.get(id)?.(value) })
   }

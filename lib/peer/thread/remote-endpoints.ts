@@ -4,14 +4,14 @@ import { systemClock, systemRandom } from '../../base/system.js'
 import type { Endpoint, Endpoints } from '../../protocol/contract/networks.js'
 import { Catalog } from '../../runtime/discovery/index.js'
 import { ServiceClients } from '../../runtime/ingress/app/service-clients.js'
-import { cell } from './protocol.js'
+import { sharedCells } from './protocol.js'
 import type { RemoteCaller } from './remote-caller.js'
-import type { Thread } from './thread.js'
+import type { ThreadHandle } from './thread.js'
 
 /** The agent asks for every host that the app calls, so the names need a bound. */
 const listedMax = 1_000
 
-export function remoteEndpoints(thread: Thread, caller: RemoteCaller, clients: ServiceClients): Endpoints {
+export function remoteEndpoints(thread: ThreadHandle, caller: RemoteCaller, clients: ServiceClients): Endpoints {
   return {
     list: (filter) => (thread.ended.aborted ? [] : thread.callSync('endpoints', filter)),
     watch: ({ signal, ...filter } = {}) =>
@@ -23,12 +23,12 @@ export function remoteEndpoints(thread: Thread, caller: RemoteCaller, clients: S
   }
 }
 
-export function remoteClients(thread: Thread): ServiceClients {
+export function remoteClients(thread: ThreadHandle): ServiceClients {
   const [{ channel, cells }, catalog, listed] = [thread, new Catalog(), new Map<string, readonly Endpoint[]>()]
   const seen = { catalog: -1, endpoints: -1 }
   let silentNodes: ReadonlySet<string> = new Set()
   const ifChanged = (what: keyof typeof seen, read: () => void): void => {
-    const version = Atomics.load(cells, cell[what])
+    const version = Atomics.load(cells, sharedCells[what])
     if (version !== seen[what] && !thread.ended.aborted) read()
     seen[what] = version
   }

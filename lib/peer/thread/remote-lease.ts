@@ -9,24 +9,24 @@ import {
   leaseLost,
   type Renewal,
 } from '../../features/coordination/lease-renewal.js'
-import type { Urgent } from './protocol.js'
-import type { Thread } from './thread.js'
+import type { UrgentMessage } from './protocol.js'
+import type { ThreadHandle } from './thread.js'
 
 export class RemoteLease implements LeaseRenewal {
   id = ''
   ttlMs = 0
   renewal: Renewal = { untilMs: 0, wallOffsetMs: 0, keylessMs: Number.NEGATIVE_INFINITY }
-  readonly #thread: Thread
+  readonly #thread: ThreadHandle
   readonly #number: number
   readonly #ended = new AbortController()
   #listener: LeaseRenewalListener | undefined
   /** The end of a lease that was lost before `start`. */
-  #earlyEnd: Urgent | undefined
+  #earlyEnd: UrgentMessage | undefined
   #cancelExpiry: (() => void) | undefined
   #unlisten: (() => void) | undefined
   #closed: Promise<void> | undefined
 
-  constructor(thread: Thread) {
+  constructor(thread: ThreadHandle) {
     this.#thread = thread
     this.#number = thread.nextId()
   }
@@ -90,7 +90,7 @@ export class RemoteLease implements LeaseRenewal {
     return this.#closed ?? Promise.resolve()
   }
 
-  #take(message: Urgent): void {
+  #take(message: UrgentMessage): void {
     if (message.type === 'renewed') this.renewal = message.renewal
     if (message.type === 'granted') this.#listener?.granted(message.grant)
     if (message.type !== 'ended') return

@@ -3,7 +3,7 @@ import { workerData } from 'node:worker_threads'
 import { settlesWithin } from '../../base/pause.js'
 import { systemClock } from '../../base/system.js'
 import { clientParts } from '../client/connect.js'
-import { Host } from './host.js'
+import { ThreadHost } from './host.js'
 import type { ThreadData } from './protocol.js'
 
 /** A blocked app must not keep its client from the next manager. The link then uses the last URL. */
@@ -12,7 +12,7 @@ const rereadMs = 200
 export function serve(): void {
   const data = workerData as ThreadData
   if (data.nodeOptions !== undefined) process.env.NODE_OPTIONS = data.nodeOptions
-  const host = new Host(data)
+  const host = new ThreadHost(data)
   host.start()
   host.channel.serve({
     async startPeer(start, signal) {
@@ -30,7 +30,7 @@ export function serve(): void {
   })
 }
 
-function rereader({ channel }: Host): () => Promise<string> {
+function rereader({ channel }: ThreadHost): () => Promise<string> {
   let pending: Promise<string | undefined> | undefined
   let pinged: Promise<void> | undefined
   const ping = (): Promise<void> => (pinged ??= channel.notify('ping').finally(() => (pinged = undefined)))

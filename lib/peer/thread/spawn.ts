@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { MessageChannel, Worker } from 'node:worker_threads'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import type { Ports, ThreadData } from './protocol.js'
+import type { ThreadData, ThreadPorts } from './protocol.js'
 
 const file = 'skein-thread.js'
 /** Any other flag may run the app's code a second time, as `--import` does, or is refused in a worker. */
@@ -10,7 +10,10 @@ const inheritedFlags =
   /^--(?:preserve-symlinks|no-warnings|no-deprecation|dns-result-order=.*|experimental-(?:strip|transform)-types)$/
 
 /** @throws {SkeinError} ERR_SKEIN_MODULE_MISSING, ERR_SKEIN_THREAD_FAILED */
-export function spawn(data: Omit<ThreadData, 'ports' | 'nodeOptions'>): { readonly worker: Worker; readonly ports: Ports } {
+export function spawnThread(data: Omit<ThreadData, 'ports' | 'nodeOptions'>): {
+  readonly worker: Worker
+  readonly ports: ThreadPorts
+} {
   const program = `import(${JSON.stringify(findEntry())}).then(({ serve }) => serve())`
   const [calls, questions, urgent] = [new MessageChannel(), new MessageChannel(), new MessageChannel()]
   const ends = (end: 'port1' | 'port2') => ({ calls: calls[end], questions: questions[end], urgent: urgent[end] })

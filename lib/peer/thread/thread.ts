@@ -8,28 +8,35 @@ import type { Logger } from '../../base/logger.js'
 import { runtimeName } from '../../base/runtime-name.js'
 import { systemClock } from '../../base/system.js'
 import { deathGraceMs } from '../../model/apps/lease.js'
-import { type Argument, CallChannel, type CallResult } from './channel.js'
-import { type AppCalls, cell, type Notice, type Ports, type ThreadCalls, type Urgent } from './protocol.js'
-import { spawn, threadDied } from './spawn.js'
-import { pack, unpack } from './values.js'
+import { type CallResult, type FirstArgument, ThreadChannel } from './channel.js'
+import {
+  type AppCalls,
+  sharedCells,
+  type ThreadCalls,
+  type ThreadNotice,
+  type ThreadPorts,
+  type UrgentMessage,
+} from './protocol.js'
+import { spawnThread, threadDied } from './spawn.js'
+import { packThreadValue, unpackThreadValue } from './values.js'
 
 /** A silent thread blocks the app for this long at most. With less, a thread that is only busy would lose its leases. */
 export const responseMsMax = 10_000
 /** The wait is counted in slices, so that a pause of the whole process does not use it up. */
 const sliceMs = 20
 
-export class Thread {
-  readonly channel: CallChannel<AppCalls, ThreadCalls>
+export class ThreadHandle {
+  readonly channel: ThreadChannel<AppCalls, ThreadCalls>
   readonly logger: Logger
-  readonly cells = new Int32Array(new SharedArrayBuffer(4 * Object.keys(cell).length))
+  readonly cells = new Int32Array(new SharedArrayBuffer(4 * Object.keys(sharedCells).length))
   /** The receivers of urgent messages, by the numbers of `nextId`. */
-  readonly receivers = new Map<number, (message: Urgent) => void>()
-  onNotice: ((notice: Notice) => void) | undefined
+  readonly receivers = new Map<number, (message: UrgentMessage) => void>()
+  onNotice: ((notice: ThreadNotice) => void) | undefined
   onLeads: ((term: number | undefined) => void) | undefined
   /** Set if the thread has ended by itself. */
   failure: SkeinError | undefined
   readonly #worker: Worker
-  readonly #ports: Ports
+  readonly #ports: ThreadPorts
   readonly #ended = new AbortController()
   #lastId = 0
   #questions = 0
@@ -38,14 +45,14 @@ export class Thread {
 
   /** @throws {SkeinError} ERR_SKEIN_MODULE_MISSING, ERR_SKEIN_THREAD_FAILED */
   constructor(logger: Logger, o: { readonly hangMs: number; readonly hasLogger: boolean }) {
-    const { worker, ports } = spawn({ ...o, cells: this.cells })
+    const { worker, ports } = spawnThread({ ...o, cells: this.cells })
     this.logger = logger
     this.#worker = worker
     this.#ports = ports
-    this.channel = new CallChannel(ports.calls)
+    this.channel = new ThreadChannel(ports.calls)
     this.channel.serve({ ping: () => undefined, notices: (notices) => this.#takeNotices(notices) })
     setMaxListeners(0, this.ended)
-    const stopTicking = systemClock.every(o.hangMs / 60, () => Atomics.add(this.cells, cell.turns, 1))
+    const stopTicking = systemClock.every(o.hangMs / 60, () => Atomics.add(this.cells, sharedCells.turns, 1))
     whenAborted(this.ended, stopTicking)
     ports.urgent.on('message', (message) => this.#takeUrgent(message))
     worker.on('error', (error) => this.#died(error)).on('exit', (code) => this.#died(`exit code ${code}`))
@@ -75,23 +82,23 @@ export class Thread {
   }
 
   /** Calls a synchronous method. @throws {SkeinError} its error, ERR_SKEIN_STOPPED, ERR_SKEIN_THREAD_FAILED */
-  callSync<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>): CallResult<ThreadCalls[M]> {
+  callSync<M extends keyof ThreadCalls>(method: M, argument?: FirstArgument<ThreadCalls[M]>): CallResult<ThreadCalls[M]> {
     const response = this.tryCallSync(method, argument)
     if (response !== undefined) return response.value
     throw this.ended.reason ?? new SkeinError('ERR_SKEIN_THREAD_FAILED', "skein's thread does not respond", { what: 'silent' })
   }
 
   /** Like `callSync`, but undefined if the thread has ended or is silent. */
-  tryCallSync<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>, withinMs = responseMsMax) {
+  tryCallSync<M extends keyof ThreadCalls>(method: M, argument?: FirstArgument<ThreadCalls[M]>, withinMs = responseMsMax) {
     const port = this.#ports.questions
     if (this.ended.aborted || !this.#awaitResponse(withinMs)) return undefined
     receiveMessageOnPort(port) // drops an answer that came too late
-    port.postMessage([method, pack(argument)])
+    port.postMessage([method, packThreadValue(argument)])
     this.#questions++
     if (!this.#awaitResponse(withinMs)) return undefined
     const [outcome, value] = receiveMessageOnPort(port)?.message ?? []
-    if (outcome === 'threw') throw unpack(value)
-    if (outcome === 'returned') return { value: unpack(value) as CallResult<ThreadCalls[M]> }
+    if (outcome === 'threw') throw unpackThreadValue(value)
+    if (outcome === 'returned') return { value: unpackThreadValue(value) as CallResult<ThreadCalls[M]> }
     this.catchUp() // a dying thread wakes the app without an answer
     return undefined
   }
@@ -99,10 +106,10 @@ export class Thread {
   /** True once no question is open. */
   #awaitResponse(withinMs: number): boolean {
     for (const limitMs = Math.min(this.#waitedMs + withinMs, responseMsMax); ; this.#waitedMs += sliceMs) {
-      const responseCount = Atomics.load(this.cells, cell.responses)
+      const responseCount = Atomics.load(this.cells, sharedCells.responses)
       if (((this.#questions - responseCount) | 0) <= 0) break
       if (this.#waitedMs >= limitMs) return false
-      Atomics.wait(this.cells, cell.responses, responseCount, sliceMs)
+      Atomics.wait(this.cells, sharedCells.responses, responseCount, sliceMs)
     }
     this.#waitedMs = 0
     return true
@@ -123,7 +130,7 @@ export class Thread {
    */
   provesAlive(untilMs: number): boolean {
     const nowMs = systemClock.now()
-    if (((nowMs - Atomics.load(this.cells, cell.beatMs)) | 0) < deathGraceMs / 2) return true
+    if (((nowMs - Atomics.load(this.cells, sharedCells.beatMs)) | 0) < deathGraceMs / 2) return true
     return this.tryCallSync('ping', undefined, untilMs - nowMs) !== undefined
   }
 
@@ -134,7 +141,7 @@ export class Thread {
     await this.#worker.terminate()
   }
 
-  #takeNotices(notices: readonly Notice[]): void {
+  #takeNotices(notices: readonly ThreadNotice[]): void {
     this.catchUp()
     for (const notice of notices) {
       if (notice.type === 'log') this.logger[notice.level](notice.fields, notice.words)
@@ -143,8 +150,8 @@ export class Thread {
   }
 
   #takeUrgent(packed: unknown): void {
-    const message = unpack(packed) as Urgent
-    if (message.type === 'died') this.#died(unpack(message.cause))
+    const message = unpackThreadValue(packed) as UrgentMessage
+    if (message.type === 'died') this.#died(unpackThreadValue(message.cause))
     else if (message.type === 'leads') this.onLeads?.(message.term)
     else this.receivers.get(message.to)?.(message)
   }

@@ -4,10 +4,10 @@ import type { Client } from '../../protocol/contract/cluster.js'
 import { AppSide } from '../client/app-side.js'
 import { type ClientOptions, checkConnect } from '../client/connect.js'
 import { RemoteCaller } from './remote-caller.js'
-import { Thread } from './thread.js'
+import { ThreadHandle } from './thread.js'
 
 export async function connectInThread(url: string, o: ClientOptions, hangMs: number): Promise<Client> {
-  const thread = new Thread(checkConnect(url, o), { hangMs, hasLogger: o.logger !== undefined })
+  const thread = new ThreadHandle(checkConnect(url, o), { hangMs, hasLogger: o.logger !== undefined })
   thread.channel.serve({ run: async () => await o.reread?.() })
   const start = { url, discover: o.discover === true, rereads: o.reread !== undefined }
   const started = thread.requireSharedClock().then(() => thread.channel.call('startClient', start, o.signal))

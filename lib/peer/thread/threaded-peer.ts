@@ -9,17 +9,17 @@ import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Endpoints } from '../../protocol/contract/networks.js'
 import { AppEvents, warnIfUnknown } from '../app-events.js'
 import { AppSide } from '../client/app-side.js'
-import { ClusterMembers } from '../cluster-members.js'
+import { ClusterAccessors } from '../cluster-accessors.js'
 import { publicEndpoints } from '../discovery/public-endpoints.js'
 import { driverModuleMessage, isModule } from '../driver-module.js'
 import { sampleStalls } from '../event-sources.js'
 import { type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from '../options.js'
 import { checkLeaveOptions, checkStop, type LeaveOptions, type StopOptions } from '../stopping/stop-options.js'
 import type { Dashboard, Peer, PeerEvents } from '../types.js'
-import type { PeerProperties, Readings } from './protocol.js'
+import type { PeerProperties, PeerReadings } from './protocol.js'
 import { RemoteCaller } from './remote-caller.js'
 import { remoteClients, remoteEndpoints } from './remote-endpoints.js'
-import { responseMsMax, Thread } from './thread.js'
+import { responseMsMax, ThreadHandle } from './thread.js'
 
 /** An idle thread responds in a fraction of a millisecond. */
 const propertiesTimeoutMs = 20
@@ -32,7 +32,7 @@ export async function createPeerInThread(inputOptions: PeerOptions, hangMs: numb
     throw invalidOption('drivers', `drivers: functions cannot cross into a thread; ${driverModuleMessage}`, undefined)
   const resolved = resolvePeerOptions({ ...inputOptions, drivers: [] }, hostname(), systemRandom)
   if (resolved.machines.size > 0) throw invalidOption('machines', `machines: ${noThreadMessage}`, undefined)
-  const thread = new Thread(resolved.logger, { hangMs, hasLogger: logger !== undefined })
+  const thread = new ThreadHandle(resolved.logger, { hangMs, hasLogger: logger !== undefined })
   const options = { ...plain, dir: resolved.dir, drivers: isModule(drivers) ? String(drivers) : drivers }
   let [thrown, term]: [unknown, number | undefined] = [undefined, undefined]
   thread.onLeads = (leading) => (term = leading)
@@ -59,15 +59,15 @@ export async function createPeerInThread(inputOptions: PeerOptions, hangMs: numb
   }
 }
 
-class ThreadedPeer extends ClusterMembers implements Peer {
-  readonly #thread: Thread
+class ThreadedPeer extends ClusterAccessors implements Peer {
+  readonly #thread: ThreadHandle
   readonly #options: ResolvedPeerOptions
   readonly #app: AppSide
   readonly #events = new AppEvents()
   readonly #endpoints: Endpoints
   readonly #ended: Promise<unknown>
   readonly #announced = new Map<string, Disposable>()
-  #last: Readings
+  #last: PeerReadings
   /** Within a listener for `leader`, `leading` agrees with the event, even if the thread has moved on. */
   #leadsInEvent: boolean | undefined
   #isStopping = false
@@ -75,7 +75,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
   #busySinceMs: number | undefined
   #stopSampling: (() => void) | undefined
 
-  constructor(thread: Thread, options: ResolvedPeerOptions, readings: Readings) {
+  constructor(thread: ThreadHandle, options: ResolvedPeerOptions, readings: PeerReadings) {
     super(() => this.#app)
     const [caller, clients] = [new RemoteCaller(thread), remoteClients(thread)]
     this.#thread = thread
@@ -84,7 +84,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     this.#endpoints = publicEndpoints(remoteEndpoints(thread, caller, clients))
     const [self, mayLead] = [() => ({ node: this.id }), () => this.#properties.mayLead]
     this.#app = new AppSide({ ...caller.makeDeps(), self, mayLead, rejectsMachines: true })
-    ClusterMembers.forward(this.#app)
+    ClusterAccessors.forward(this.#app)
     thread.onLeads = (term) => {
       this.#remember({ leading: term !== undefined })
       this.#app.leadsIn(term)
@@ -176,9 +176,9 @@ class ThreadedPeer extends ClusterMembers implements Peer {
   }
 
   /** A thread that has died left no last readings, and those of its start would report a healthy peer. */
-  #read<What extends 'status' | 'metrics'>(what: What): Readings[What] {
+  #read<What extends 'status' | 'metrics'>(what: What): PeerReadings[What] {
     const { ended, failure } = this.#thread
-    return ended.aborted && failure === undefined ? this.#last[what] : (this.#thread.callSync(what) as Readings[What])
+    return ended.aborted && failure === undefined ? this.#last[what] : (this.#thread.callSync(what) as PeerReadings[What])
   }
 
   announce(name: string, addresses: Readonly<Record<string, string>>): Disposable {

@@ -20,13 +20,13 @@ const errorClasses: Readonly<Record<string, ErrorConstructor>> = { TypeError, Ra
  * @param counter Grows by the approximate size.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for a cycle
  */
-export function pack(value: unknown, counter: ByteCounter = { bytes: 0 }, depth = 0): unknown {
+export function packThreadValue(value: unknown, counter: ByteCounter = { bytes: 0 }, depth = 0): unknown {
   counter.bytes += typeof value === 'string' ? value.length : 8
   // These arrive as stand-ins, so that validation refuses them with its usual message.
   if (typeof value === 'function' || typeof value === 'symbol') return [typeof value]
   if (typeof value !== 'object' || value === null) return value
   if (depth > depthMax) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'a value contains itself', { option: 'value' })
-  const inner = (each: unknown): unknown => pack(each, counter, depth + 1)
+  const inner = (each: unknown): unknown => packThreadValue(each, counter, depth + 1)
   if (Array.isArray(value)) return ['array', value.map(inner)]
   if (types.isUint8Array(value)) {
     counter.bytes += value.length
@@ -46,25 +46,27 @@ export function pack(value: unknown, counter: ByteCounter = { bytes: 0 }, depth 
 /** Never throws. Of an error with a cycle, as HTTP clients throw them, only the message crosses. */
 export function packError(error: unknown): unknown {
   try {
-    return pack(error)
+    return packThreadValue(error)
   } catch {
-    return pack(new Error(messageOf(error)))
+    return packThreadValue(new Error(messageOf(error)))
   }
 }
 
-export function unpack(value: unknown): unknown {
+export function unpackThreadValue(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value
-  return Array.isArray(value) ? unpackers[value[0] as keyof typeof unpackers](value[1] as never) : mapFields(value, unpack)
+  return Array.isArray(value)
+    ? unpackers[value[0] as keyof typeof unpackers](value[1] as never)
+    : mapFields(value, unpackThreadValue)
 }
 
 const unpackers = {
-  array: (items: unknown[]) => Array.from(items, unpack),
+  array: (items: unknown[]) => Array.from(items, unpackThreadValue),
   buffer: (text: string) => Buffer.from(text, 'latin1'),
   bytes: (text: string) => new Uint8Array(Buffer.from(text, 'latin1')),
   date: (ms: number) => new Date(ms),
-  map: (entries: unknown) => new Map(unpack(entries) as [unknown, unknown][]),
-  set: (items: unknown) => new Set(unpack(items) as unknown[]),
-  error: (fields: unknown) => errorOf(unpack(fields) as Error & Fields),
+  map: (entries: unknown) => new Map(unpackThreadValue(entries) as [unknown, unknown][]),
+  set: (items: unknown) => new Set(unpackThreadValue(items) as unknown[]),
+  error: (fields: unknown) => errorOf(unpackThreadValue(fields) as Error & Fields),
   function: () => () => undefined,
   symbol: () => Symbol(),
 }

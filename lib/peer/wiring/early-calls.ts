@@ -10,7 +10,7 @@ import type { RpcHandler } from '../../overlay/transport/index.js'
 import { wireNameOf } from '../../protocol/contract/authorize.js'
 import { isStream, methodNames, traitsOf, type UnaryMethod, unknownOutcome } from '../../protocol/contract/control.js'
 import { callEnvelopeSchema } from '../../protocol/contract/envelope.js'
-import { read } from '../rpc/read-parameters.js'
+import { readParameters } from '../rpc/read-parameters.js'
 
 type Context = Parameters<RpcHandler>[1]
 
@@ -50,7 +50,7 @@ async function earlyCall(
   } catch (error) {
     // The first run may have reached a leader.
     if (traitsOf(method).effect === 'read' || !isInconclusive(error)) throw error
-    throw unknownOutcome(method, read(callEnvelopeSchema, envelope).requestId, error)
+    throw unknownOutcome(method, readParameters(callEnvelopeSchema, envelope).requestId, error)
   }
 }
 

@@ -16,7 +16,7 @@ import { planPeer } from '../joining/startup-plan.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
 import { checkSameCluster, rejectStandalone } from '../joining/verify-cluster.js'
 import { isFinalRejection, renewWithToken } from '../keys/expired-worker.js'
-import { KeyWork } from '../keys/key-maintenance.js'
+import { KeyMaintenance } from '../keys/key-maintenance.js'
 import { OwnKeys } from '../keys/own-keys.js'
 import { resolveJoinOption, resolvePassphraseOption } from '../options.js'
 import { throwIfStopping } from '../parts.js'
@@ -165,7 +165,7 @@ async function renewExpired(peer: PeerState, token: JoinToken, keys: KeyPair): P
 
 export function startKeyWork(peer: PeerState, choice: ManagerSelector): void {
   const { token, dir } = peer
-  const work = new KeyWork({
+  const work = new KeyMaintenance({
     own: peer.ownKeys(),
     pool: peer.thePool(),
     dir,

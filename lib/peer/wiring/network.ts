@@ -26,7 +26,7 @@ import { callEngine } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
 import { installHandlers } from '../rpc/peer-handlers.js'
 import { repeatEarlyCalls } from './early-calls.js'
-import { type PeerState, started } from './peer-state.js'
+import { type PeerState, requireStarted } from './peer-state.js'
 import { ownReport } from './report.js'
 import { ownUsage } from './usage.js'
 
@@ -49,7 +49,7 @@ export async function startLinks(peer: PeerState, gate: ApiGate): Promise<void> 
     gate,
     dial: (request) => handleDial(peer, request),
     engine: (request, signal) => callEngine(peer.options.drivers, request, signal),
-    ingress: () => started(peer.ingress, 'ingress'),
+    ingress: () => requireStarted(peer.ingress, 'ingress'),
     meet: (question) => peer.clusterJoin.handleRequest(question, peer.ownKeys()),
     localLogs: (task, request, signal) => localLogs(peer, task, request, signal),
   })
@@ -210,7 +210,7 @@ export async function startIngress(peer: PeerState, caller: ControlCaller, keeps
     accessLogDir: peer.dir && join(peer.dir.tasks, 'access'),
     options: peer.options,
     pool: peer.thePool(),
-    membership: started(peer.membership, 'membership'),
+    membership: requireStarted(peer.membership, 'membership'),
     clock: peer.clock,
     random: systemRandom,
   })

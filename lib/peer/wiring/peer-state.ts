@@ -6,9 +6,9 @@ import type { BlobStore } from '../../features/blobs/index.js'
 import { OwnMachines } from '../../features/machines/index.js'
 import type { FullManager } from '../../features/manager-list.js'
 import { RecentLog } from '../../features/problems/report/recent-log.js'
-import { Duplicates } from '../../model/nodes/duplicates.js'
+import { DuplicatePeers } from '../../model/nodes/duplicates.js'
 import type { DatagramLane } from '../../overlay/datagram/index.js'
-import { type Triage, tcpTriage } from '../../overlay/swim/index.js'
+import { type TcpTriage, tcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import type { JoinToken } from '../../protocol/security/index.js'
@@ -23,9 +23,9 @@ import type { EventSources } from '../event-sources.js'
 import { choreClock } from '../host/chore-clock.js'
 import { ClusterJoin } from '../joining/enter-cluster.js'
 import type { ManagerRediscovery } from '../joining/rediscover-managers.js'
-import type { Plan } from '../joining/startup-plan.js'
+import type { StartupPlan } from '../joining/startup-plan.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
-import type { KeyWork } from '../keys/key-maintenance.js'
+import type { KeyMaintenance } from '../keys/key-maintenance.js'
 import type { OwnKeys } from '../keys/own-keys.js'
 import type { PeerGossip } from '../membership/peer-gossip.js'
 import type { PeerMembership } from '../membership/peer-membership.js'
@@ -43,7 +43,7 @@ export class PeerState {
   /** For the parts whose periodic checks may share a timer. */
   readonly chores: Clock
   readonly recentLog: RecentLog
-  readonly triage: Triage
+  readonly triage: TcpTriage
   readonly stopping = new AbortController()
   /** Aborts once the start has opened the manager, if this peer is one. */
   readonly rolesBegun = new AbortController()
@@ -52,11 +52,11 @@ export class PeerState {
   readonly handlers = new Map<string, RpcHandler>()
   readonly bulk: PeerBulk
   readonly clusterJoin = new ClusterJoin()
-  readonly duplicates = new Duplicates()
+  readonly duplicates = new DuplicatePeers()
   startupWatch: StartupWatch | undefined
   /** The identity found in the directory; undefined at the first start. */
   stored: StoredIdentity | undefined
-  plan: Pick<Plan, 'invitation' | 'doubtful'> | undefined
+  plan: Pick<StartupPlan, 'invitation' | 'doubtful'> | undefined
   token: JoinToken | undefined
   seeds: SeedResolver | undefined
   /** See `AddressWorld.awaited`. */
@@ -65,7 +65,7 @@ export class PeerState {
   directory: OwnDirectory | undefined
   blobStore: BlobStore | undefined
   keys: OwnKeys | undefined
-  keyWork: KeyWork | undefined
+  keyWork: KeyMaintenance | undefined
   pool: LinkPool | undefined
   roles: RoleChange | undefined
   ingress: Ingress | undefined
@@ -135,15 +135,15 @@ export class PeerState {
   }
 
   thePool(): LinkPool {
-    return started(this.pool, 'links')
+    return requireStarted(this.pool, 'links')
   }
 
   theBlobStore(): BlobStore {
-    return started(this.blobStore, 'blobs')
+    return requireStarted(this.blobStore, 'blobs')
   }
 
   theGossip(): PeerGossip {
-    return started(this.gossip, 'gossip')
+    return requireStarted(this.gossip, 'gossip')
   }
 
   get dir(): StateDir | undefined {
@@ -151,11 +151,11 @@ export class PeerState {
   }
 
   theDirectory(): OwnDirectory {
-    return started(this.directory, 'storage')
+    return requireStarted(this.directory, 'storage')
   }
 }
 
-export function started<T>(part: T | undefined, what: string): T {
+export function requireStarted<T>(part: T | undefined, what: string): T {
   if (part === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', `the peer has no ${what}`, { what })
   return part
 }

@@ -3,7 +3,7 @@
 import { processInfo } from '../../features/problems/report/process-info.js'
 import { noLinkTo } from '../../overlay/transport/index.js'
 import { type PeerReport, peerReportSchema } from '../../protocol/contract/insight/bug-report.js'
-import { read } from '../rpc/read-parameters.js'
+import { readParameters } from '../rpc/read-parameters.js'
 import type { PeerState } from './peer-state.js'
 
 /** A dial and a call together fit into the default deadline of a call. */
@@ -22,7 +22,7 @@ export async function fetchPeerReport(peer: PeerState, node: string, address: st
   const link = open ?? (await peer.thePool().dial(address, { purpose: 'bulk', deadlineMs }))
   try {
     if (link.identity.node !== node) throw noLinkTo(node)
-    return read(peerReportSchema, await link.call('agent.report', {}, { deadlineMs }))
+    return readParameters(peerReportSchema, await link.call('agent.report', {}, { deadlineMs }))
   } finally {
     if (link !== open) link.close('not in use')
   }

@@ -10,9 +10,9 @@ import { Agent } from '../../runtime/agent/index.js'
 import { TaskFolders } from '../../runtime/agent/task-folders.js'
 import { driverDirOf } from '../../runtime/drivers/driver-dir.js'
 import type { AppEvents } from '../app-events.js'
-import type { Holders } from '../client/app-side.js'
+import type { LeaseHolders } from '../client/app-side.js'
 import { forgetManagersData } from '../directory/remove-manager-data.js'
-import { shared } from '../directory/shared-storage.js'
+import { sharedStorage } from '../directory/shared-storage.js'
 import { describeNode } from '../host/describe-node.js'
 import { HealthMeter } from '../host/health-meter.js'
 import { platformReader } from '../host/platform.js'
@@ -26,12 +26,12 @@ import { dataHost, engineStoreHost, filesReporter } from '../rpc/engine-calls.js
 import { localLogs } from '../rpc/local-logs.js'
 import { taskCaller } from '../rpc/task-access.js'
 import { SessionFinder } from '../session/session-finder.js'
-import { type PeerState, started } from './peer-state.js'
+import { type PeerState, requireStarted } from './peer-state.js'
 import { fetchPeerReport } from './report.js'
 import { startMeter, usageSources } from './usage.js'
 
-export async function startRoles(peer: PeerState, holders: Holders, events: AppEvents): Promise<void> {
-  const [gossip, membership] = [peer.theGossip(), started(peer.membership, 'membership')]
+export async function startRoles(peer: PeerState, holders: LeaseHolders, events: AppEvents): Promise<void> {
+  const [gossip, membership] = [peer.theGossip(), requireStarted(peer.membership, 'membership')]
   const [pool, own, startupWatch] = [peer.thePool(), peer.ownKeys(), peer.startupWatch as StartupWatch]
   const [dir, storage, { logger }] = [peer.dir, peer.theDirectory().storage, peer.options]
   peer.roles = new RoleChange({
@@ -67,7 +67,7 @@ export async function startRoles(peer: PeerState, holders: Holders, events: AppE
           events.leaderChanged(leader, term)
         },
         onLeaderUnseen: () => peer.keyWork?.renew(),
-        ingress: () => started(peer.ingress, 'ingress'),
+        ingress: () => requireStarted(peer.ingress, 'ingress'),
         bulk: peer.bulk,
         usage: usageSources(peer),
         requestDial: (request) => handleDial(peer, request),
@@ -148,7 +148,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     reportFiles,
     folders: new TaskFolders({ dir: peer.dir && join(peer.dir.tasks, 'code'), logger: peer.options.logger, blobs, reportFiles }),
     logs: { ...peer.options.logs, dir: peer.dir && join(peer.dir.tasks, 'logs') },
-    storage: peer.dir && shared(peer.theDirectory().storage),
+    storage: peer.dir && sharedStorage(peer.theDirectory().storage),
     disk,
     clock: peer.clock,
     random: systemRandom,

@@ -4,11 +4,11 @@ import type { UsageSources } from '../../features/usage/usage-watch.js'
 import type { Agent } from '../../runtime/agent/index.js'
 import { NodeMeter } from '../../runtime/agent/usage/node-meter.js'
 import { type OwnUsage, usageCaller } from '../rpc/usage-calls.js'
-import { type PeerState, started } from './peer-state.js'
+import { type PeerState, requireStarted } from './peer-state.js'
 
 /** Measures until the peer stops. */
 export function startMeter(peer: PeerState, agent: Agent): void {
-  const { catalog, traffic } = started(peer.ingress, 'ingress')
+  const { catalog, traffic } = requireStarted(peer.ingress, 'ingress')
   const meter = new NodeMeter({
     ...peer.theGossip().usage,
     clock: peer.chores,

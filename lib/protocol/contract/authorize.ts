@@ -4,8 +4,8 @@ import { type KeyHolder, labelOfKey } from '../../model/tenants/access-key.js'
 import type { LinkRole } from '../security/index.js'
 import type { CallLane } from './call.js'
 import { type AnyMethod, methodNames, traitsOf } from './control.js'
-import { type Method, peerMethods } from './peers/methods.js'
-import { accesses, hasRole, type NeededRole, type Principal, type Scope } from './principal.js'
+import { type LinkMethod, peerMethods } from './peers/methods.js'
+import { type AccessScope, accessPresets, hasRole, type NeededRole, type Principal } from './principal.js'
 
 const controlPrefix = 'control.'
 
@@ -20,23 +20,28 @@ export function isControl(method: string): boolean {
 }
 
 /** Everything that a link carries. Only a control method has a `level`. */
-export const methods: ReadonlyMap<string, Method & { readonly level?: number }> = new Map([
+export const linkMethods: ReadonlyMap<string, LinkMethod & { readonly level?: number }> = new Map([
   ...Object.entries(peerMethods),
   ...methodNames.map((method) => [wireNameOf(method), linkRulesOf(method)] as const),
 ])
 
-function linkRulesOf(method: AnyMethod): Method & { readonly level: number } {
+function linkRulesOf(method: AnyMethod): LinkMethod & { readonly level: number } {
   const { access, keyRole, lane, level, isBulk } = traitsOf(method)
-  return { scopes: { ...accesses[access], ...(keyRole !== 'none' && { key: 'any' }) }, lane, level, ...(isBulk && { isBulk }) }
+  return {
+    scopes: { ...accessPresets[access], ...(keyRole !== 'none' && { key: 'any' }) },
+    lane,
+    level,
+    ...(isBulk && { isBulk }),
+  }
 }
 
 export function laneOf(method: string): CallLane {
-  return methods.get(method)?.lane ?? 'other'
+  return linkMethods.get(method)?.lane ?? 'other'
 }
 
 /** Returns the role's scope for the method, or an error that includes a hint. */
-export function authorize(role: LinkRole, method: string): Scope | SkeinError<'ERR_SKEIN_FORBIDDEN'> {
-  return methods.get(method)?.scopes[role] ?? forbidden(role, method)
+export function authorize(role: LinkRole, method: string): AccessScope | SkeinError<'ERR_SKEIN_FORBIDDEN'> {
+  return linkMethods.get(method)?.scopes[role] ?? forbidden(role, method)
 }
 
 /** The rejection for an access key that lacks the role. @param what The method, or the part of it that needs the role. @internal */
@@ -77,7 +82,7 @@ export function authorizeNode(
  */
 export function authorizeOutgoing(role: LinkRole, method: string, callerRole: LinkRole): SkeinError | undefined {
   if (role === 'manager') return undefined
-  const alsoSentTo = methods.get(method)?.alsoSentTo
+  const alsoSentTo = linkMethods.get(method)?.alsoSentTo
   if (alsoSentTo === 'anybody' || (alsoSentTo === 'workers' && role === 'worker')) return undefined
   // A worker cannot check an access key, and would forward the call with its own rights.
   if (role === 'worker' && isControl(method) && callerRole !== 'key') {

@@ -3,7 +3,7 @@
 import { SkeinError } from '../../base/errors.js'
 import type { CallHead, StreamHead } from './call.js'
 import { controlMethods } from './cluster.js'
-import type { Traits } from './define.js'
+import type { MethodTraits } from './define.js'
 
 type Methods = typeof controlMethods
 
@@ -13,9 +13,9 @@ export type StreamMethod = { [M in AnyMethod]: Methods[M]['effect'] extends 'str
 /** A method that responds once. */
 export type UnaryMethod = Exclude<AnyMethod, StreamMethod>
 
-export type Params<M extends AnyMethod> = NonNullable<Methods[M]['types']>[0]
+export type MethodParams<M extends AnyMethod> = NonNullable<Methods[M]['types']>[0]
 /** The response, or one item of a stream. */
-export type Result<M extends AnyMethod> = NonNullable<Methods[M]['types']>[1]
+export type MethodResult<M extends AnyMethod> = NonNullable<Methods[M]['types']>[1]
 
 export const methodNames = Object.keys(controlMethods) as readonly AnyMethod[]
 
@@ -23,23 +23,23 @@ export function isStream(method: AnyMethod): method is StreamMethod {
   return controlMethods[method].effect === 'stream'
 }
 
-export function traitsOf(method: StreamMethod): Extract<Traits, { effect: 'stream' }>
-export function traitsOf(method: AnyMethod): Traits
-export function traitsOf(method: AnyMethod): Traits {
-  return controlMethods[method] as Traits
+export function traitsOf(method: StreamMethod): Extract<MethodTraits, { effect: 'stream' }>
+export function traitsOf(method: AnyMethod): MethodTraits
+export function traitsOf(method: AnyMethod): MethodTraits {
+  return controlMethods[method] as MethodTraits
 }
 
 /** Delivers calls to a manager, either over a link or within the process. */
 export interface ControlCaller {
   /** Aborts when the peer or client that makes the calls stops. */
   readonly stopping?: AbortSignal
-  call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>>
+  call<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>>
   stream<M extends StreamMethod>(
     method: M,
-    params: Params<M>,
+    params: MethodParams<M>,
     signal: AbortSignal | undefined,
     head?: StreamHead,
-  ): AsyncIterable<Result<M>>
+  ): AsyncIterable<MethodResult<M>>
 }
 
 /** The error for a write that may or may not have been applied. */

@@ -4,7 +4,7 @@ import type { ServiceSpec } from '../../model/spec/service.js'
 import type { CallLane } from './call.js'
 import type { NeededRole } from './principal.js'
 
-export type Auditing = 'changes' | 'always' | 'refusals'
+export type AuditPolicy = 'changes' | 'always' | 'refusals'
 
 interface Common<Schema, Params, Result> {
   readonly params: Schema
@@ -25,7 +25,7 @@ interface Common<Schema, Params, Result> {
    * - `always`: an entry is stored before the leader acts. For methods that act outside the store, or hand out access or data.
    * - `refusals`: only calls that the caller may not make.
    */
-  readonly audit?: Auditing | { choose(params: Params): Auditing }
+  readonly audit?: AuditPolicy | { choose(params: Params): AuditPolicy }
   /** The parameter that names the namespace in whose trail the entry lies. Default: the namespace of the call. */
   readonly auditedIn?: keyof Params & string
   /** The level of the first release that answers it. The operations that it writes have levels of their own. */
@@ -88,13 +88,13 @@ interface Stream<Params, Item> {
   /** Any manager serves it from its own tables, or only the leader does. */
   readonly servedBy: 'manager' | 'leader'
   /** Lets the stream continue on another manager. Without a cursor, a broken stream fails. */
-  cursor?(params: Params): Cursor<Params, Item> | undefined
+  cursor?(params: Params): StreamCursor<Params, Item> | undefined
   /** Its reader opens it again after a break, and misses nothing. So it can follow the calls to another manager. */
   readonly isReopened?: true
 }
 
 /** A reader's position in a stream. */
-export interface Cursor<Params, Item> {
+export interface StreamCursor<Params, Item> {
   /** The parameters that start or resume the stream. */
   request(): Params
   /** Moves past an item. False if the reader has already received it. */
@@ -108,7 +108,7 @@ interface Returns<Result> {
 }
 
 /** The traits of any method, whatever its types. */
-export type Traits = Common<v.GenericSchema, AnyParams, unknown> &
+export type MethodTraits = Common<v.GenericSchema, AnyParams, unknown> &
   (Read<AnyParams, object> | Write<AnyParams> | Stream<unknown, unknown>)
 
 interface AnyParams {
@@ -118,25 +118,25 @@ interface AnyParams {
 }
 
 /** A declaration as the compiler remembers it. `traitsOf` gives its fields. */
-export interface Declaration<Params, Result, Effect> {
+export interface MethodDeclaration<Params, Result, Effect> {
   readonly effect: Effect
   /** For the compiler only. */
   readonly types?: readonly [Params, Result]
 }
 
 /** Makes a schema's output read-only. An optional field is absent or has a value, as on the wire. */
-export type Checked<T> = T extends Uint8Array | ServiceSpec
+export type Validated<T> = T extends Uint8Array | ServiceSpec
   ? T
   : T extends object
-    ? { readonly [K in keyof T]: Checked<Exclude<T[K], undefined>> }
+    ? { readonly [K in keyof T]: Validated<Exclude<T[K], undefined>> }
     : T
 
-type Of<Schema extends v.GenericSchema> = Checked<v.InferOutput<Schema>>
+type Of<Schema extends v.GenericSchema> = Validated<v.InferOutput<Schema>>
 
-export function defineMethod<Schema extends v.GenericSchema, Result, Effect extends Traits['effect']>(
+export function defineMethod<Schema extends v.GenericSchema, Result, Effect extends MethodTraits['effect']>(
   declaration: { readonly effect: Effect } & Common<Schema, NoInfer<Of<Schema>>, Result> &
     NoInfer<Read<Of<Schema>, Result> | Write<Of<Schema>> | Stream<Of<Schema>, Result>>,
-): Declaration<Of<Schema>, Result, Effect> {
+): MethodDeclaration<Of<Schema>, Result, Effect> {
   return declaration
 }
 

@@ -1,8 +1,8 @@
 /** Distinguishes a retry from a different request with the same request id. Pure. */
-import { type Params, traitsOf, type UnaryMethod } from './control.js'
+import { type MethodParams, traitsOf, type UnaryMethod } from './control.js'
 
 /** A hash of a write's method and declared target, as `CommandHead.fingerprints` has it. Empty for a read. */
-export function fingerprintsOf<M extends UnaryMethod>(method: M, params: Params<M>): readonly number[] {
+export function fingerprintsOf<M extends UnaryMethod>(method: M, params: MethodParams<M>): readonly number[] {
   const traits = traitsOf(method)
   if (traits.effect !== 'write') return []
   const { target } = traits

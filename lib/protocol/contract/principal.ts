@@ -17,8 +17,8 @@ export interface Principal {
 }
 
 /** How far a role may use a method: on `any` target, or only on its `own` node. A role without a scope is denied. */
-export type Scope = 'any' | 'own'
-export type Scopes = Partial<Readonly<Record<LinkRole, Scope>>>
+export type AccessScope = 'any' | 'own'
+export type RoleScopes = Partial<Readonly<Record<LinkRole, AccessScope>>>
 
 const everybody = { manager: 'any', operator: 'any', worker: 'any', app: 'any' } as const
 
@@ -26,7 +26,7 @@ const everybody = { manager: 'any', operator: 'any', worker: 'any', app: 'any' }
  * The choices for a method's `access`. A worker's key shares a host with untrusted tasks. So it may read, coordinate and report on
  * its own node, but never operate the cluster.
  */
-export const accesses = {
+export const accessPresets = {
   everybody,
   /** Everybody, but the method does less for a worker's key. The API gate puts such a caller's role in the parameter `restrictedTo`. */
   restricted: everybody,
@@ -36,7 +36,7 @@ export const accesses = {
   ownNode: { manager: 'any', operator: 'any', worker: 'own' },
   /** A node's agent, for its own node. No client may call it. */
   agents: { manager: 'any', worker: 'own' },
-} as const satisfies Record<string, Scopes>
+} as const satisfies Record<string, RoleScopes>
 
 /** The choices for a method's `keyRole`, and the roles of the access keys that each admits. */
 export const keyRights = {

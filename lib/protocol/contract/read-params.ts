@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
 import { withoutMarks } from '../../base/wire/known-fields.js'
-import { type AnyMethod, type Params, traitsOf } from './control.js'
+import { type AnyMethod, type MethodParams, traitsOf } from './control.js'
 
 /**
  * Limit on the entries of all maps and lists in one request. At this size, decoding, validating and comparing each block a
@@ -14,12 +14,12 @@ export const entriesMax = 20_000
  * @param call the public name of the call, if that differs from the RPC method's
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming call, path and what was expected; ERR_SKEIN_TOO_LARGE
  */
-export function readParams<M extends AnyMethod>(method: M, params: unknown, call: string = method): Params<M> {
+export function readParams<M extends AnyMethod>(method: M, params: unknown, call: string = method): MethodParams<M> {
   const { params: schema, hidden } = traitsOf(method)
   rejectTooMany(call, params)
   const known = 'entries' in schema ? (schema.entries as object) : {}
   const result = v.safeParse(schema, withoutMarks(params ?? {}, known))
-  if (result.success) return result.output as Params<M>
+  if (result.success) return result.output as MethodParams<M>
   const [issue] = result.issues
   const option = v.getDotPath(issue) ?? 'parameters'
   const detail = option === hidden ? { option } : { option, got: issue.received }

@@ -5,7 +5,7 @@ import { defineMethod, returns } from './define.js'
 import { shortText } from './schemas.js'
 
 /** @internal */
-export interface HostSurvey {
+export interface StackHostSurvey {
   /** The node's id. */
   readonly node: string
   /** The caller runs on this machine. Absent if the node's engine does not say. */
@@ -26,7 +26,7 @@ const names = v.pipe(v.array(v.pipe(v.string(), v.nonEmpty(), v.maxLength(4_096)
 export const surveyMethods = {
   'stacks.survey': defineMethod({
     params: v.strictObject({ stack: shortText, machine: shortText, networks: names, sources: names }),
-    result: returns<{ readonly items: readonly HostSurvey[] }>(),
+    result: returns<{ readonly items: readonly StackHostSurvey[] }>(),
     effect: 'read',
     stale: 'refused',
     access: 'operators',

@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import type { TaskReason } from '../../model/reasons/task.js'
 import type { ServiceRef } from '../../model/service-ref.js'
 import type { EngineContainer } from '../../model/tasks/engine-container.js'
-import type { Gap } from '../../model/tasks/reports.js'
+import type { ObservationGap } from '../../model/tasks/reports.js'
 import type { DesiredState, TaskState } from '../../model/tasks/task.js'
 import type { ExecOptions, PathStat, TerminalSize, UnitStats } from '../../model/tasks/task-io.js'
 import type { Call } from './call.js'
@@ -184,7 +184,7 @@ export interface TaskPage extends List<Task> {
   /** The time up to which each node of these tasks has reported their failures. Absent before release 0.7.0. */
   readonly reportedUntilMs?: readonly (readonly [node: string, atMs: number])[]
   /** The tasks that their nodes cannot observe, or recently could not. Absent if there are none, and below level 8. */
-  readonly gaps?: readonly (readonly [task: string, gap: Gap])[]
+  readonly gaps?: readonly (readonly [task: string, gap: ObservationGap])[]
 }
 
 /** @internal */

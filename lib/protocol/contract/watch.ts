@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import type { TaskReason } from '../../model/reasons/task.js'
 import type { TaskState } from '../../model/tasks/task.js'
 import type { WarningOptions } from '../../model/warning.js'
-import type { Cursor } from './define.js'
+import type { StreamCursor } from './define.js'
 import { defineMethod, returns } from './define.js'
 import type { Network } from './networks.js'
 import type { Node } from './nodes.js'
@@ -188,7 +188,7 @@ export type Followed =
   /** `progress` is the last that was seen, if any. */
   | { readonly goal: Goal; readonly state: 'failed'; readonly error: Error; readonly progress: Progress | undefined }
 
-function versionCursor<Params extends { readonly since?: Version }>(params: Params): Cursor<Params, Change> {
+function versionCursor<Params extends { readonly since?: Version }>(params: Params): StreamCursor<Params, Change> {
   let { since } = params
   return {
     request: () => (since === undefined ? params : { ...params, since }),

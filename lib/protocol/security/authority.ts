@@ -9,13 +9,13 @@ import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import type { Access, Root } from '../../model/nodes/access.js'
 import {
+  type CertificateSubject,
   digestOf,
   type Issuer,
   issueCertificate,
   issueRootCertificate,
   readCertificate,
   rootValidity,
-  type Subject,
   serialBytes,
   type Validity,
 } from './certificate.js'
@@ -27,7 +27,7 @@ import { seal, unseal } from './seal.js'
 import type { Trust } from './trust.js'
 
 /** Milliseconds. */
-export const lifetimes = {
+export const certificateLifetimes = {
   /** Certificates are backdated by this much, to allow for clock skew. */
   backdateMs: 3_600_000,
   nodeMs: 90 * 86_400_000,
@@ -75,7 +75,7 @@ export async function foundAccess(context: AuthorityWorld, random: Random, befor
 export function issueFrom(
   access: Access,
   context: AuthorityWorld,
-  subject: Subject,
+  subject: CertificateSubject,
   publicKey: Uint8Array,
   lifetimeMs: number,
 ): Uint8Array {
@@ -190,7 +190,7 @@ function issuerOf(root: Root, { cluster, dataKey }: AuthorityWorld): Issuer {
 }
 
 function validityOf(nowMs: number, lifetimeMs: number): Validity {
-  return { notBeforeMs: nowMs - lifetimes.backdateMs, notAfterMs: nowMs + lifetimeMs }
+  return { notBeforeMs: nowMs - certificateLifetimes.backdateMs, notAfterMs: nowMs + lifetimeMs }
 }
 
 function keyPurpose(certificate: Uint8Array): string {

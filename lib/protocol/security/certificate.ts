@@ -10,7 +10,7 @@ import { type CertifiedRole, certifiedRoles } from './identity.js'
 import { checkPublicKey, fingerprint, type KeyPair, pointOf } from './keys.js'
 
 /** The holder of a certificate. */
-export interface Subject {
+export interface CertificateSubject {
   readonly cluster: string
   /** An access key signs its own certificate. */
   readonly role: CertifiedRole | 'key'
@@ -72,7 +72,7 @@ const roleSet: ReadonlySet<string> = new Set(certifiedRoles)
 /** Issues a node or client certificate, valid for both ends of TLS but not as a CA. @param serial 16 random bytes. */
 export function issueCertificate(
   issuer: Issuer,
-  subject: Subject,
+  subject: CertificateSubject,
   publicKey: Uint8Array,
   validity: Validity,
   serial: Uint8Array,

@@ -4,7 +4,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import { digestOf, isIssuedBy, type ReadCertificate, readCertificate, toPem } from './certificate.js'
 import type { Identity, LinkRole, LinkSide } from './identity.js'
 import type { KeyPair } from './keys.js'
-import { identify, type KeyDesk, type KeyRecords, noRecords, type Shown, type Trust } from './trust.js'
+import { identifyPeer, type KeyDesk, type KeyRecords, noRecords, type Shown, type Trust } from './trust.js'
 
 /** A certificate with its key. */
 export interface OwnCertificate {
@@ -132,7 +132,7 @@ export class Credentials {
 
   /** Identifies the other end of a link. @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_OTHER_CLUSTER */
   identify(shown: Shown, theirSide: LinkSide): Identity {
-    const identity = identify(this.#state.trust, shown, theirSide, this.#wallMs(), this.isOnRecord, this.keyDesk)
+    const identity = identifyPeer(this.#state.trust, shown, theirSide, this.#wallMs(), this.isOnRecord, this.keyDesk)
     return identity.role === 'manager' && this.demoted.has(identity.node) ? { ...identity, role: 'demoted' } : identity
   }
 }

@@ -15,7 +15,7 @@ export function signDeterministically(scalar: bigint, message: Uint8Array): Uint
   assert(scalar > 0n && scalar < p256Order, 'a private key is a scalar of the curve')
   const hash = toNumber(createHash('sha256').update(message).digest()) % p256Order
   for (const nonce of nonces(toBytes(scalar), toBytes(hash))) {
-    const r = toNumber(multiple(nonce).subarray(1, 1 + bytesOfOrder)) % p256Order
+    const r = toNumber(publicPointOf(nonce).subarray(1, 1 + bytesOfOrder)) % p256Order
     const s = (power(nonce, p256Order - 2n) * (hash + r * scalar)) % p256Order // n is prime: k^(n-2) is 1/k
     if (r !== 0n && s !== 0n) return Buffer.concat([toBytes(r), toBytes(s)])
   }
@@ -23,7 +23,7 @@ export function signDeterministically(scalar: bigint, message: Uint8Array): Uint
 }
 
 /** The public point of this scalar: 0x04, x, y. */
-export function multiple(scalar: bigint): Buffer {
+export function publicPointOf(scalar: bigint): Buffer {
   const curve = createECDH('prime256v1')
   curve.setPrivateKey(toBytes(scalar))
   return curve.getPublicKey()

@@ -4,7 +4,7 @@
  */
 import { createPrivateKey, hkdfSync } from 'node:crypto'
 import { type Issuer, issueRootCertificate, rootValidity, serialBytes } from './certificate.js'
-import { multiple, p256Order, signDeterministically, toBytes, toNumber } from './deterministic-ecdsa.js'
+import { p256Order, publicPointOf, signDeterministically, toBytes, toNumber } from './deterministic-ecdsa.js'
 import { keyPairOf } from './keys.js'
 
 export interface FoundingRoot {
@@ -24,7 +24,7 @@ export const foundingSeedBytes = 32
 export function foundingRoot(seed: Uint8Array): FoundingRoot {
   const cluster = letters(derive(seed, 'cluster', 32), 12)
   const scalar = (toNumber(derive(seed, 'root key', 48)) % (p256Order - 1n)) + 1n
-  const point = multiple(scalar)
+  const point = publicPointOf(scalar)
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64url')
   const jwk = {
     kty: 'EC',

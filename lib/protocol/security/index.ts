@@ -9,11 +9,11 @@
 export * from './access-key.js'
 export * from './authority.js'
 export {
+  type CertificateSubject,
   certificateMaxBytes,
   digestOf,
   issueCertificate,
   readCertificate,
-  type Subject,
   serialBytes,
   toPem,
   type Validity,

@@ -22,7 +22,7 @@ export interface JoinToken {
 }
 
 /** A parsed join string: `skein://TOKEN@host:port[,host:port]`. */
-export interface Invitation {
+export interface ParsedJoinString {
   readonly token: JoinToken
   /** `host:port` of peers to ask, at least one. Names are looked up anew at every dial. */
   readonly addresses: readonly string[]
@@ -151,7 +151,7 @@ export function secretsEqual(a: string, b: string): boolean {
 }
 
 /** The one string another host needs. */
-export function formatJoinString({ token, addresses }: Invitation): string {
+export function formatJoinString({ token, addresses }: ParsedJoinString): string {
   return `${scheme}${formatToken(token)}@${addresses.join(',')}`
 }
 
@@ -159,7 +159,7 @@ export function formatJoinString({ token, addresses }: Invitation): string {
  * Reads `skein://TOKEN@host:port[,host:port]`; IPv6 hosts stand in brackets.
  * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING; `detail.part`: scheme, address, or a part of the token. The message never shows the secret.
  */
-export function parseJoinString(input: string): Invitation {
+export function parseJoinString(input: string): ParsedJoinString {
   const parts = splitJoinString(input)
   const token = parseToken(parts.token)
   const addresses = parts.addresses()

@@ -1,6 +1,6 @@
 /** When a certificate is renewed. Pure. */
 import { SkeinError } from '../../base/errors.js'
-import { lifetimes } from './authority.js'
+import { certificateLifetimes } from './authority.js'
 import type { Validity } from './certificate.js'
 import { isInTime } from './trust.js'
 
@@ -28,7 +28,7 @@ export function renewalAtMs({ notBeforeMs, notAfterMs }: Validity, chance: numbe
  * from before a change of key disagrees with the cluster about that key.
  */
 export function isKeyDue({ notBeforeMs, notAfterMs }: Validity, nowMs: number): boolean {
-  const issuedMs = notBeforeMs + lifetimes.backdateMs
+  const issuedMs = notBeforeMs + certificateLifetimes.backdateMs
   const periodMs = (notAfterMs - issuedMs) / 2
   return Math.floor(issuedMs / periodMs) !== Math.floor(nowMs / periodMs)
 }
@@ -54,7 +54,9 @@ export function renewalDelayMs(validity: Validity, chance: number, nowMs: number
 export function checkNew(validity: Validity, nowMs: number): void {
   if (isInTime(validity, nowMs)) return
   const reason = nowMs > validity.notAfterMs ? 'expired' : 'not-yet-valid'
-  const [theirs, ours] = [validity.notBeforeMs + lifetimes.backdateMs, nowMs].map((atMs) => new Date(atMs).toISOString())
+  const [theirs, ours] = [validity.notBeforeMs + certificateLifetimes.backdateMs, nowMs].map((atMs) =>
+    new Date(atMs).toISOString(),
+  )
   throw new SkeinError(
     'ERR_SKEIN_BAD_CERTIFICATE',
     `certificate (${reason}): it was made just now by a manager whose clock says ${theirs}, and this machine’s clock says ${ours}; it is not taken until the one that is wrong is set right`,

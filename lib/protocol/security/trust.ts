@@ -48,7 +48,7 @@ const depthMax = 8
  * Verifies the presented certificates against `trust` at `nowMs` and returns the holder's identity.
  * @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE (`detail.reason`), ERR_SKEIN_OTHER_CLUSTER
  */
-export function identify(
+export function identifyPeer(
   trust: Trust,
   { certificate, chain }: Shown,
   theirSide: LinkSide,

@@ -4,25 +4,25 @@ import { SkeinError } from '../../base/errors.js'
 /** Both functions return undefined to leave the row out. */
 export interface BackupRule<Key, Item> {
   /** The record as the backup holds it. Rows arrive in the order of their codes. */
-  readonly save: (record: Item, saving: Saving, key: Key) => Item | undefined
+  readonly save: (record: Item, saving: BackupRuleContext, key: Key) => Item | undefined
   /** The record as the new cluster holds it. */
-  readonly restore: (record: Item, restoring: Restoring) => Item | undefined
+  readonly restore: (record: Item, restoring: RestoreRuleContext) => Item | undefined
 }
 
 /** A record whose value is encrypted with the cluster's data key, and bound to the record's id. */
-export interface Sealed {
+export interface SealedRecord {
   readonly id: string
   readonly sealed: Uint8Array
 }
 
-export interface Saving {
+export interface BackupRuleContext {
   /** Returns the plaintext, because a backup is sealed with a key of its own. */
-  readonly unseal: (record: Sealed) => Uint8Array
+  readonly unseal: (record: SealedRecord) => Uint8Array
   /** A saved row adds the keys of later rows that depend on it. */
   readonly needed: Set<string>
 }
 
-export interface Restoring {
+export interface RestoreRuleContext {
   /** Seals a value with the new cluster's data key. */
   readonly seal: (id: string, data: Uint8Array) => Uint8Array
   /** Added to every version, so that the new cluster's versions exceed the old cluster's and keep their order. */
@@ -33,12 +33,17 @@ export function unchanged<Item>(record: Item): Item {
   return record
 }
 
-export function withRaisedVersion<Item extends { readonly version: number }>(record: Item, { jump }: Restoring): Item {
+export function withRaisedVersion<Item extends { readonly version: number }>(record: Item, { jump }: RestoreRuleContext): Item {
   return { ...record, version: record.version + jump }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_CORRUPT that names `what` and the `hint` */
-export function unsealed<Item extends Sealed>(record: Item, { unseal }: Saving, what: string, hint: string): Item {
+export function unsealRecord<Item extends SealedRecord>(
+  record: Item,
+  { unseal }: BackupRuleContext,
+  what: string,
+  hint: string,
+): Item {
   try {
     return { ...record, sealed: unseal(record) }
   } catch (cause) {
@@ -47,6 +52,6 @@ export function unsealed<Item extends Sealed>(record: Item, { unseal }: Saving, 
   }
 }
 
-export function resealed<Item extends Sealed>(record: Item, { seal }: Restoring): Item {
+export function resealRecord<Item extends SealedRecord>(record: Item, { seal }: RestoreRuleContext): Item {
   return { ...record, sealed: seal(record.id, record.sealed) }
 }

@@ -4,7 +4,7 @@ import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Reader } from '../../base/wire/decode.js'
 import type { CommandHead } from '../../model/command.js'
-import { type Operation, type OpsOf, readerOf } from './operation.js'
+import { type OpsOf, readerOf, type StoreOperation } from './operation.js'
 import * as tables from './resources/all-ops.js'
 
 type Tables = typeof tables
@@ -20,14 +20,14 @@ export interface StoreCommand extends CommandHead {
 }
 
 // Each name is paired with its own operation, but a look-up by a union of names loses that.
-const entries = Object.values(tables).flatMap((table) => Object.entries(table)) as [string, Operation<Op>][]
+const entries = Object.values(tables).flatMap((table) => Object.entries(table)) as [string, StoreOperation<Op>][]
 const operations = new Map(entries)
 assert(operations.size === entries.length, 'no two nouns declare the same operation')
 
 export const opReader: Reader<Op> = readerOf(Object.fromEntries(entries)) as Reader<Op>
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE for an operation of a newer release */
-export function operationOf({ op }: Op): Operation<Op> {
+export function operationOf({ op }: Op): StoreOperation<Op> {
   const known = operations.get(op)
   if (known !== undefined) return known
   const message = `operation ${op}: unknown to this version; bring every manager to the same version`

@@ -1,11 +1,11 @@
 /** The writes of one command. Keeps each row's previous value, to roll back on rejection and report one change per object. Pure. */
 
 import type { CommandHead } from '../../model/command.js'
-import { kinds, type Row } from './rows.js'
+import { rowKinds, type StoreRow } from './rows.js'
 import type { Tables } from './tables.js'
-import type { Change } from './watch/changes.js'
+import type { RecordChange } from './watch/changes.js'
 
-export class Draft {
+export class StoreDraft {
   readonly tables: Tables
   /** Raft index of the command. */
   readonly version: number
@@ -20,10 +20,10 @@ export class Draft {
   /** A number for the caller. It is kept with the outcome, so a retry gets it too. */
   result: number | undefined
   /** Previous values of the rows, in the order of their first write. */
-  readonly #was: Row[] = []
+  readonly #was: StoreRow[] = []
   /** Each with the number of rows that were written before it. */
   #undoers: [rows: number, undo: () => void][] | undefined
-  readonly #touched = new Map<Row['kind'], Set<Row['key']>>()
+  readonly #touched = new Map<StoreRow['kind'], Set<StoreRow['key']>>()
 
   constructor(
     tables: Tables,
@@ -40,18 +40,18 @@ export class Draft {
   }
 
   /** The written rows as they were before the command. */
-  get previous(): readonly Row[] {
+  get previous(): readonly StoreRow[] {
     return this.#was
   }
 
-  write(row: Row): void {
+  write(row: StoreRow): void {
     if (this.#mustKeep(row)) this.#was.push(this.tables.read(row))
     this.tables.write(row)
   }
 
   /** Runs `action` on a draft of its own. If it throws, only its writes are rolled back. It must not use `onUndo`. */
-  part(action: (draft: Draft) => void): void {
-    const part = new Draft(this.tables, this.version, this, this.term)
+  part(action: (draft: StoreDraft) => void): void {
+    const part = new StoreDraft(this.tables, this.version, this, this.term)
     try {
       action(part)
     } catch (error) {
@@ -81,8 +81,8 @@ export class Draft {
     for (const was of this.#was.splice(rows).reverse()) this.tables.write(was)
   }
 
-  #mustKeep({ kind, key }: Row): boolean {
-    if (kinds[kind].keepsEveryWrite) return true
+  #mustKeep({ kind, key }: StoreRow): boolean {
+    if (rowKinds[kind].keepsEveryWrite) return true
     const keys = this.#touched.get(kind) ?? new Set()
     if (keys.has(key)) return false
     this.#touched.set(kind, keys.add(key))
@@ -90,10 +90,10 @@ export class Draft {
   }
 
   /** The changes for watchers, in the order of first write. A row that ends up unchanged is left out. */
-  changes(): readonly Change[] {
-    const changes: Change[] = []
+  changes(): readonly RecordChange[] {
+    const changes: RecordChange[] = []
     for (const was of this.#was) {
-      const { watchedAs } = kinds[was.kind]
+      const { watchedAs } = rowKinds[was.kind]
       if (watchedAs === undefined) continue
       const change = changeOf(watchedAs, was, this.tables.read(was), this.version, this.atMs)
       if (change !== undefined) changes.push(change)
@@ -104,13 +104,13 @@ export class Draft {
 
 function changeOf(
   kind: string,
-  { record: was }: Row,
-  { record: object }: Row,
+  { record: was }: StoreRow,
+  { record: object }: StoreRow,
   version: number,
   atMs: number,
-): Change | undefined {
+): RecordChange | undefined {
   if (was === object) return undefined
   // Both records have this kind, but TypeScript cannot infer that from the union.
-  if (object !== undefined) return { type: 'set', kind, version, atMs, object, was } as Change
-  return { type: 'removed', kind, version, atMs, was } as Change
+  if (object !== undefined) return { type: 'set', kind, version, atMs, object, was } as RecordChange
+  return { type: 'removed', kind, version, atMs, was } as RecordChange
 }

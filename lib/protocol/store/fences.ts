@@ -1,12 +1,12 @@
 /** A fence is the log index of the command that granted it, plus a base that rises whenever part of the log may be lost. Pure. */
-import type { Draft } from './draft.js'
+import type { StoreDraft } from './draft.js'
 
 /** More than any log's entries per millisecond. Fences stay below 2^53 until the year 2248. */
 const fencesPerMs = 1_024
 /** Applies if the clock is behind. Covers 49 days of lost entries at 1,000 writes a second. */
 const leastJump = 2 ** 32
 
-export function fenceOf({ tables, version }: Draft): number {
+export function fenceOf({ tables, version }: StoreDraft): number {
   return (tables.counters.fenceBase ?? 0) + version
 }
 

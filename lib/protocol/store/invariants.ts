@@ -2,7 +2,7 @@
 
 import { setImmediate } from '../../base/timers.js'
 import { levelOf } from '../../model/level.js'
-import { isTerminal, rank, type Task, taskId } from '../../model/tasks/task.js'
+import { isTerminal, type Task, taskId, taskStateRank } from '../../model/tasks/task.js'
 import type { Tables } from './tables.js'
 
 const brokenMax = 10
@@ -101,9 +101,10 @@ function* taskViolations(tables: Tables, task: Task): Generator<string> {
   // From level 3 on, `service.retire` leaves the tasks to later commands.
   if (tables.service(task.service) === undefined && task.desired !== 'remove' && levelOf(tables.cluster) < 3)
     yield `task ${id}: outlives its service`
-  if (task.node === undefined && rank(task.observed) >= rank('assigned') && !isTerminal(task.observed))
+  if (task.node === undefined && taskStateRank(task.observed) >= taskStateRank('assigned') && !isTerminal(task.observed))
     yield `task ${id}: runs nowhere`
-  if (task.node !== undefined && rank(task.observed) < rank('assigned')) yield `task ${id}: waits, but has a node`
+  if (task.node !== undefined && taskStateRank(task.observed) < taskStateRank('assigned'))
+    yield `task ${id}: waits, but has a node`
   if (task.node !== undefined && tables.node(task.node) === undefined && !isTerminal(task.observed))
     yield `task ${id}: outlives its node`
 }

@@ -8,7 +8,7 @@
 import type { Clock } from '../../base/clock.js'
 import { type Op, operationOf, type StoreCommand } from './command.js'
 import { displayAheadMs } from './display-time.js'
-import type { View } from './view.js'
+import type { StoreView } from './view.js'
 
 /** Smaller differences between the clocks are ignored, so that two reads of one time give the same result. */
 const jitterMs = 100
@@ -45,7 +45,7 @@ export class LeaderTime {
   }
 
   /** A snapshot holds no commands, so continue from the newest timestamp that planners can read in it. */
-  restore(view: View): void {
+  restore(view: StoreView): void {
     let latestMs = Number.NEGATIVE_INFINITY
     for (const node of view.nodes()) latestMs = Math.max(latestMs, node.stateAtMs)
     for (const service of view.services()) latestMs = Math.max(latestMs, service.updatedAtMs)

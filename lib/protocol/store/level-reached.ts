@@ -3,17 +3,17 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { releaseLevel } from '../../base/version.js'
-import type { Cluster } from '../../model/cluster.js'
+import type { ClusterRecord } from '../../model/cluster.js'
 import { findLevel, levelOf } from '../../model/level.js'
 import type { Node } from '../../model/nodes/node.js'
 import { type Op, operationOf } from './command.js'
-import type { Need } from './operation.js'
-import type { View } from './view.js'
+import type { LevelRequirement } from './operation.js'
+import type { StoreView } from './view.js'
 
 /** How long to wait for managers to report their levels. They do so when they register with a new leader. */
 const registeringMs = 5_000
 
-export function isLevelReached(view: View, ops: readonly Op[]): boolean {
+export function isLevelReached(view: StoreView, ops: readonly Op[]): boolean {
   return levelOf(view.cluster) === releaseLevel || levelRejection(view.cluster, view.nodes(), ops) === undefined
 }
 
@@ -22,8 +22,8 @@ export function isLevelReached(view: View, ops: readonly Op[]): boolean {
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION naming the managers that hold the level back
  */
 export async function levelReached(
-  store: { view(): View; onChange(listener: () => void): () => void },
-  ops: readonly (Op | Need)[],
+  store: { view(): StoreView; onChange(listener: () => void): () => void },
+  ops: readonly (Op | LevelRequirement)[],
   clock: Clock,
   { deadlineMs = registeringMs, signal }: { readonly deadlineMs?: number; readonly signal?: AbortSignal | undefined },
 ): Promise<void> {
@@ -46,9 +46,9 @@ export async function levelReached(
  * `isPassing` is true if the only blockers are managers that have not reported their level yet, as in a new cluster.
  */
 export function levelRejection(
-  cluster: Cluster | undefined,
+  cluster: ClusterRecord | undefined,
   nodes: Iterable<Node>,
-  ops: readonly (Op | Need)[],
+  ops: readonly (Op | LevelRequirement)[],
 ): { readonly error: SkeinError<'ERR_SKEIN_PRECONDITION'>; readonly isPassing: boolean } | undefined {
   const { what, level: needed } = ops.map(needOf).reduce((a, b) => (b.level > a.level ? b : a), { what: '', level: 1 })
   if (needed <= levelOf(cluster)) return undefined
@@ -61,7 +61,7 @@ export function levelRejection(
 }
 
 /** A feature that writes nothing to the log states its need itself. */
-function needOf(op: Op | Need): Need {
+function needOf(op: Op | LevelRequirement): LevelRequirement {
   if (!('op' in op)) return op
   const { level, needs } = operationOf(op)
   const need = needs?.(op)

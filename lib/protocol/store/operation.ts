@@ -1,19 +1,19 @@
 /** How a resource declares an operation: its fields in the log, its level, and what it does to the tables. */
 import { object, type Read, type Reader, tagged } from '../../base/wire/decode.js'
-import type { Draft } from './draft.js'
+import type { StoreDraft } from './draft.js'
 
-export type Shape = Readonly<Record<string, Reader<unknown>>>
+export type ReaderShape = Readonly<Record<string, Reader<unknown>>>
 
 /** The value that a shape of readers decodes. */
-export type FieldsOf<S extends Shape> = Read<ReturnType<typeof object<S>>>
+export type FieldsOf<S extends ReaderShape> = Read<ReturnType<typeof object<S>>>
 
 /** A level that an operation needs, and the name by which a rejection calls the reason. */
-export interface Need {
+export interface LevelRequirement {
   readonly what: string
   readonly level: number
 }
 
-export interface Traits {
+export interface OperationTraits {
   /** The first level at which every manager knows the operation. A new operation writes down the current `releaseLevel`. */
   readonly level: number
   /** The operation is frequent and makes no event, so its commands do not name the requester. */
@@ -22,20 +22,20 @@ export interface Traits {
   readonly readsWallClock?: true
 }
 
-export interface Operation<Fields> extends Traits {
+export interface StoreOperation<Fields> extends OperationTraits {
   readonly read: Reader<Fields>
   /** Deterministic. A `SkeinError` refuses the whole command. Entries of older logs must apply as they did. */
-  readonly apply: (draft: Draft, op: Fields) => void
+  readonly apply: (draft: StoreDraft, op: Fields) => void
   /** The level of fields that came later than the operation. */
-  readonly needs: ((op: Fields) => Need | undefined) | undefined
+  readonly needs: ((op: Fields) => LevelRequirement | undefined) | undefined
 }
 
 /** The readers in `fields` give the operation both its codec and its type. */
-export function operation<S extends Shape>(
-  { fields, ...traits }: Traits & { readonly fields: S },
-  apply: NoInfer<Operation<FieldsOf<S>>['apply']>,
-  needs?: NoInfer<Operation<FieldsOf<S>>['needs']>,
-): Operation<FieldsOf<S>> {
+export function operation<S extends ReaderShape>(
+  { fields, ...traits }: OperationTraits & { readonly fields: S },
+  apply: NoInfer<StoreOperation<FieldsOf<S>>['apply']>,
+  needs?: NoInfer<StoreOperation<FieldsOf<S>>['needs']>,
+): StoreOperation<FieldsOf<S>> {
   return { ...traits, read: object(fields), apply, needs }
 }
 

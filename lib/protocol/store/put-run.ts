@@ -4,9 +4,9 @@
  */
 
 import { type NumberedId, numberedId } from '../../model/apps/put-run.js'
-import type { CommandHead, Outcome } from '../../model/command.js'
-import { type Applied, applyCommand, attempt } from './apply.js'
-import { Draft } from './draft.js'
+import type { CommandHead, CommandOutcome } from '../../model/command.js'
+import { type ApplyResult, applyCommand, tryApplyOps } from './apply.js'
+import { StoreDraft } from './draft.js'
 import { requestsRetained } from './resources/request/rows.js'
 import type { Tables } from './tables.js'
 
@@ -18,9 +18,9 @@ export interface PutRun extends NumberedId, Pick<CommandHead, 'atMs' | 'by'> {
 }
 
 /** The entries of a run are encrypted as one batch, within which no snapshot is taken. So this need not be in the tables. */
-export class OpenRun {
+export class OpenPutRun {
   /** Of the puts so far. */
-  readonly outcomes: Outcome[] = []
+  readonly outcomes: CommandOutcome[] = []
   readonly #tables: Tables
   readonly #run: PutRun
   readonly #firstIndex: number
@@ -42,7 +42,7 @@ export class OpenRun {
     return this.outcomes.length === this.#run.keys.length
   }
 
-  applyNext(term: number): Applied {
+  applyNext(term: number): ApplyResult {
     const applied = this.#apply(this.outcomes.length, term)
     this.outcomes.push(applied.outcome)
     return applied
@@ -58,13 +58,13 @@ export class OpenRun {
     tables.write({ kind: 'request', key: reserve(tables, length), record })
   }
 
-  #apply(at: number, term: number): Applied {
+  #apply(at: number, term: number): ApplyResult {
     const [tables, { prefix, number, atMs, by, fingerprints, keys, values }] = [this.#tables, this.#run]
     const ops = [{ op: 'kv.put', key: keys[at] as string, value: values[at] as Uint8Array }] as const
     if (this.#isShared) {
       tables.version = this.nextIndex
-      const draft = new Draft(tables, tables.version, this.#run, term)
-      const outcome = attempt(draft, ops)
+      const draft = new StoreDraft(tables, tables.version, this.#run, term)
+      const outcome = tryApplyOps(draft, ops)
       if (outcome.ok) return { outcome, changes: draft.changes() }
       this.close()
     }

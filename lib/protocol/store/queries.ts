@@ -10,9 +10,9 @@ import { type Task, taskId } from '../../model/tasks/task.js'
 import { secretsOfRoutes } from '../../model/traffic/http-route.js'
 import type { Network } from '../../model/traffic/network.js'
 import { retainedRoutes } from '../../model/traffic/served.js'
+import type { NamespaceView } from './namespace-view.js'
 import { steadyTaskOf } from './resources/task/task-counts.js'
-import type { View } from './view.js'
-import type { NamespaceView } from './within.js'
+import type { StoreView } from './view.js'
 
 /** The shortest id prefix accepted. A shorter prefix could match another id by chance. */
 export const idBeginningMin = 6
@@ -21,7 +21,7 @@ const isLikeId = new RegExp(`^[0-9a-z]{${idBeginningMin},12}$`)
 const candidatesMax = 10
 
 /** By id, name or unique id prefix. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS with the candidates */
-export function findNode(view: Pick<View, 'node' | 'nodeByName' | 'nodes'>, ref: string): Node {
+export function findNode(view: Pick<StoreView, 'node' | 'nodeByName' | 'nodes'>, ref: string): Node {
   const exact = view.node(ref)
   if (exact !== undefined) return exact
   const named = view.nodeByName(ref)
@@ -50,7 +50,7 @@ export function findConfig(view: NamespaceView, ref: string): Config {
 }
 
 /** Services whose present spec gives this secret or config to its tasks, or puts them on this network. */
-export function servicesUsing(view: View, kind: PayloadKind | 'network', id: string): readonly Service[] {
+export function servicesUsing(view: StoreView, kind: PayloadKind | 'network', id: string): readonly Service[] {
   return [...view.services()].filter(
     (service) =>
       view.spec(service.id, service.specVersion)?.task[`${kind}s`].some((used) => used.id === id) ||
@@ -83,13 +83,13 @@ export function newestTask(view: NamespaceView, service: string, slot: number): 
 }
 
 /** `web.1`; a removed service's tasks keep its name while they end. */
-export function taskName(view: View, task: Task): string {
+export function taskName(view: StoreView, task: Task): string {
   const name = view.service(task.service)?.spec.name ?? view.spec(task.service, task.specVersion)?.name ?? task.service
   return `${name}.${task.slot}`
 }
 
 /** Every manager, ids ascending. */
-export function managersOf(view: View): readonly Node[] {
+export function managersOf(view: StoreView): readonly Node[] {
   return [...view.nodes()].filter((node) => node.role === 'manager')
 }
 

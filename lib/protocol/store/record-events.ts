@@ -1,20 +1,20 @@
 /** Derives events from a command that was applied, so that a change and its event are stored together. Pure. */
 
-import { clipped, type EventFacts } from '../../model/event.js'
+import { type EventFacts, truncateEventText } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
 import { type InNamespace, inNamespace } from '../../model/tenants/namespace.js'
 import type { StoreCommand } from './command.js'
 import { displayTime } from './display-time.js'
-import type { Draft } from './draft.js'
-import { kinds } from './rows.js'
+import type { StoreDraft } from './draft.js'
+import { rowKinds } from './rows.js'
 
-export function recordEvents(draft: Draft, command: StoreCommand): void {
+export function recordEvents(draft: StoreDraft, command: StoreCommand): void {
   const { tables } = draft
   if (levelOf(tables.cluster) < 3) return
   for (const op of command.ops) if (op.op === 'events.add') for (const fields of op.events) add(draft, command, fields)
   for (const was of draft.previous) {
     if (was.kind === 'namespace' && tables.namespace(was.key) === undefined) forgetEvents(draft, was.key)
-    const { events } = kinds[was.kind]
+    const { events } = rowKinds[was.kind]
     if (events === undefined) continue
     const now = tables.read(was).record
     const where = inNamespace(((now ?? was.record) as InNamespace | undefined)?.namespace)
@@ -25,12 +25,12 @@ export function recordEvents(draft: Draft, command: StoreCommand): void {
 }
 
 /** Not part of the operation, because events cannot be put back in their order if the command is refused. */
-function forgetEvents({ tables }: Draft, namespace: string): void {
+function forgetEvents({ tables }: StoreDraft, namespace: string): void {
   for (const { id } of tables.events.valuesIn(namespace)) tables.write({ kind: 'event', key: String(id), record: undefined })
 }
 
 function add(
-  { tables }: Draft,
+  { tables }: StoreDraft,
   { who = '', atMs, wallMs }: StoreCommand,
   { kind, action, name, detail, lines, shortage, namespace }: EventFacts,
 ): void {
@@ -48,7 +48,7 @@ function add(
       kind,
       action,
       name,
-      detail: clipped(detail),
+      detail: truncateEventText(detail),
       ...(lines && { lines }),
       ...(shortage && { shortage }),
       ...inNamespace(namespace),

@@ -62,7 +62,7 @@ export type RowsOf<Of extends Kinds> = {
 }[keyof Of]
 
 /** Holds the rows of one kind. `SortedTable` and `NamedTable` are such tables. */
-export interface Table<Kind, Key, Item, Listed = RowOf<Kind, Key, Item>> {
+export interface RowTable<Kind, Key, Item, Listed = RowOf<Kind, Key, Item>> {
   /** @param like A record with this key, which saves a table from parsing the key. */
   get(key: Key, like?: Item): Item | undefined
   /** Undefined deletes the row. */
@@ -76,7 +76,7 @@ export interface ResourceDefinition<Of extends Kinds, Readers> {
   /** Makes the empty tables of one store. The members of `view` become members of `View`. */
   open(): {
     readonly tables: NoInfer<{
-      readonly [Kind in keyof Of]: Table<Kind, Read<Of[Kind]['key']>, Read<Of[Kind]['form']['unpack']>, RowsOf<Of>>
+      readonly [Kind in keyof Of]: RowTable<Kind, Read<Of[Kind]['key']>, Read<Of[Kind]['form']['unpack']>, RowsOf<Of>>
     }>
     readonly view: Readers
   }

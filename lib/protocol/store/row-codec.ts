@@ -4,21 +4,21 @@
  */
 
 import { badMessage, integer } from '../../base/wire/decode.js'
-import { kinds, kindsInOrder, type Row } from './rows.js'
+import { kindsInOrder, rowKinds, type StoreRow } from './rows.js'
 
 /** The row as plain data, for the codec of `wire`. */
-export function packRow({ kind, key, record }: Row): unknown {
-  const { code, form } = kinds[kind]
+export function packRow({ kind, key, record }: StoreRow): unknown {
+  const { code, form } = rowKinds[kind]
   return [code, key, form.pack(record)]
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE with the path of what is wrong */
-export function unpackRow(value: unknown, path: string): Row {
+export function unpackRow(value: unknown, path: string): StoreRow {
   if (!Array.isArray(value) || value.length !== 3) throw badMessage(path, 'a row of three parts', value)
   const parts: readonly unknown[] = value
   const declared = kindsInOrder[integer(parts[0], `${path}[0]`)]
   if (declared === undefined) throw badMessage(`${path}[0]`, `a kind of row below ${kindsInOrder.length}`, parts[0])
   const { kind, form } = declared
   const key = declared.key(parts[1], `${path}[1]`)
-  return { kind, key, record: form.unpack(parts[2], `${path}.${kind}.${key}`) } as Row
+  return { kind, key, record: form.unpack(parts[2], `${path}.${kind}.${key}`) } as StoreRow
 }

@@ -9,28 +9,28 @@ type AnyResource = (typeof resources)[keyof typeof resources]
 type Merged<Union> = (Union extends unknown ? (each: Union) => void : never) extends (all: infer All) => void ? All : never
 
 /** The declarations of all kinds of row, by name. */
-export type Kinds = Merged<AnyResource['kinds']>
+export type RowKinds = Merged<AnyResource['kinds']>
 /** What all resources offer to readers. */
-export type Readers = Merged<ReturnType<AnyResource['open']>['view']>
+export type TableReaders = Merged<ReturnType<AnyResource['open']>['view']>
 
-export type Row = RowsOf<Kinds>
-export type RowKind = Row['kind']
-export type RowRef = Pick<Row, 'kind' | 'key'>
+export type StoreRow = RowsOf<RowKinds>
+export type RowKind = StoreRow['kind']
+export type RowRef = Pick<StoreRow, 'kind' | 'key'>
 
 /** A declaration as generic code sees it. A row's record always matches its kind, but TypeScript cannot infer that from the union. */
-export interface AnyKind
-  extends Omit<KindOfRow<Row['key'], unknown>, 'isWatched' | 'watchedAs' | 'isFlat' | 'keepsEveryWrite' | 'events'> {
+export interface AnyRowKind
+  extends Omit<KindOfRow<StoreRow['key'], unknown>, 'isWatched' | 'watchedAs' | 'isFlat' | 'keepsEveryWrite' | 'events'> {
   readonly kind: RowKind
   /** Undefined if the kind is not watched. */
   readonly watchedAs: string | undefined
   readonly isFlat: boolean
   readonly keepsEveryWrite: boolean
-  readonly events: KindOfRow<Row['key'], unknown>['events']
+  readonly events: KindOfRow<StoreRow['key'], unknown>['events']
 }
 
 /** In the order of a snapshot. All entries have the same properties, which keeps reading them quick. */
-export const kindsInOrder: readonly AnyKind[] = Object.values(resources)
-  .flatMap(({ kinds }) => Object.entries(kinds) as [RowKind, KindOfRow<Row['key'], unknown>][])
+export const kindsInOrder: readonly AnyRowKind[] = Object.values(resources)
+  .flatMap(({ kinds }) => Object.entries(kinds) as [RowKind, KindOfRow<StoreRow['key'], unknown>][])
   .map(([kind, { code, key, form, backup, isWatched = false, watchedAs, isFlat = false, keepsEveryWrite = false, events }]) => ({
     kind,
     code,
@@ -44,12 +44,12 @@ export const kindsInOrder: readonly AnyKind[] = Object.values(resources)
   }))
   .sort((a, b) => a.code - b.code)
 
-export const kinds = Object.fromEntries(kindsInOrder.map((each) => [each.kind, each])) as Readonly<Record<RowKind, AnyKind>>
+export const rowKinds = Object.fromEntries(kindsInOrder.map((each) => [each.kind, each])) as Readonly<Record<RowKind, AnyRowKind>>
 
 assert(
   kindsInOrder.every(({ code }, index) => code === index),
   'the codes of the kinds of row count up from 0',
 )
-assert(Object.keys(kinds).length === kindsInOrder.length, 'no two nouns declare the same kind of row')
+assert(Object.keys(rowKinds).length === kindsInOrder.length, 'no two nouns declare the same kind of row')
 const members = Object.values(resources).flatMap((each) => Object.keys(each.open().view))
 assert(new Set(members).size === members.length, 'no two nouns offer the same member of a view')

@@ -9,7 +9,7 @@ import { decode, encodeLent } from '../../base/wire/codec.js'
 import { anything, array, natural, read, string } from '../../base/wire/decode.js'
 import { brokenInvariantsAsync } from './invariants.js'
 import { packRow, unpackRow } from './row-codec.js'
-import type { Row } from './rows.js'
+import type { StoreRow } from './rows.js'
 import { Tables } from './tables.js'
 
 export const snapshotChunkBytes = 256 * 1024
@@ -43,7 +43,7 @@ async function* withYields(steps: Iterable<Uint8Array | undefined>): AsyncGenera
 }
 
 /** Yields undefined where the caller may pause. */
-function* chunksOf(rows: Iterable<Row>, version: number): Generator<Uint8Array | undefined> {
+function* chunksOf(rows: Iterable<StoreRow>, version: number): Generator<Uint8Array | undefined> {
   const writer = new FrameWriter()
   let count = 0
   writer.add(encodeLent([format, formatVersion, version]))
@@ -137,7 +137,7 @@ class SnapshotReader {
     this.#state = 'rows'
   }
 
-  #takeRow(row: Row): void {
+  #takeRow(row: StoreRow): void {
     this.#tables.write(row)
     this.#rows++
   }

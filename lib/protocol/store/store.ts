@@ -8,25 +8,25 @@ import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/index.js'
 import { numberedId } from '../../model/apps/put-run.js'
-import type { Outcome } from '../../model/command.js'
+import type { CommandOutcome } from '../../model/command.js'
 import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import { levelOf } from '../../model/level.js'
 import { type AuditFacts, auditLevel } from '../../model/tenants/audit.js'
 import { AppliedIndexMarker } from './applied-index.js'
-import { type Applied, applyCommand } from './apply.js'
+import { type ApplyResult, applyCommand } from './apply.js'
 import { type Op, operationOf } from './command.js'
 import { decodeEntry, encodeCommand, encodePutRun } from './command-codec.js'
 import { LeaderTime } from './leader-time.js'
 import { isLevelReached, levelReached } from './level-reached.js'
-import { OpenRun, type PutRun } from './put-run.js'
+import { OpenPutRun, type PutRun } from './put-run.js'
 import { fingerprintsLevel } from './resources/request/rows.js'
-import { decide } from './resources/service/decide.js'
-import type { Row, RowKind } from './rows.js'
+import { resolveServiceOps } from './resources/service/decide.js'
+import type { RowKind, StoreRow } from './rows.js'
 import { snapshotChunksAsync, tablesFromChunks } from './snapshot.js'
 import { Tables } from './tables.js'
-import type { View } from './view.js'
-import type { Change, StoreChange } from './watch/changes.js'
-import { Watchers, type WatchOptions } from './watch/watch.js'
+import type { StoreView } from './view.js'
+import type { RecordChange, StoreChange } from './watch/changes.js'
+import { type StoreWatchOptions, Watchers } from './watch/watch.js'
 
 /** Appends a command to the raft log and resolves with the outcome of applying it. */
 export type Propose = (
@@ -40,7 +40,7 @@ export type Propose = (
 ) => Promise<EntryOutcome>
 
 /** The last put of a run also has the outcomes of all. */
-type EntryOutcome = Outcome & { readonly ofRun?: readonly Outcome[] }
+type EntryOutcome = CommandOutcome & { readonly ofRun?: readonly CommandOutcome[] }
 
 export interface StoreOptions {
   /** Where the store records its applied index. The tables live only in memory and are rebuilt from the log. */
@@ -68,10 +68,10 @@ export interface SubmitOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-export type Accepted = Extract<Outcome, { ok: true }>
+export type AcceptedOutcome = Extract<CommandOutcome, { ok: true }>
 
 /** Called once per batch of applied entries. Must not throw, and must not submit synchronously. */
-export type ChangeListener = (changes: readonly Change[], version: number) => void
+export type ChangeListener = (changes: readonly RecordChange[], version: number) => void
 
 export class Store implements AsyncDisposable {
   /** The clock behind every timestamp in the tables. */
@@ -85,9 +85,9 @@ export class Store implements AsyncDisposable {
   readonly #writeListeners = new Set<{ readonly kinds: readonly RowKind[]; readonly listener: () => void; writes: number }>()
   readonly #closed = deferred<undefined>()
   #tables = new Tables()
-  #run: OpenRun | undefined
+  #run: OpenPutRun | undefined
   /** Changes that have been applied but not yet sent to watchers. */
-  #unpublished: Change[] = []
+  #unpublished: RecordChange[] = []
 
   /**
    * Opens an empty store: raft restores its snapshot and applies its entries.
@@ -123,12 +123,12 @@ export class Store implements AsyncDisposable {
   }
 
   /** A live view of the tables. Reads are consistent only until the next await; call this again afterwards. */
-  view(): View {
+  view(): StoreView {
     return this.#tables
   }
 
   /** All rows in snapshot order, as of this call. Later changes do not affect the iteration. */
-  rows(): Iterable<Row> {
+  rows(): Iterable<StoreRow> {
     return this.#tables.rows()
   }
 
@@ -145,11 +145,11 @@ export class Store implements AsyncDisposable {
     }
     this.time.advanceTo(entry.atMs)
     if ('ops' in entry) return this.#collect(applyCommand(tables, entry, index, term))
-    this.#run = new OpenRun(tables, entry, index)
+    this.#run = new OpenPutRun(tables, entry, index)
     return this.#applyNextPut(this.#run, term)
   }
 
-  #applyNextPut(run: OpenRun, term: number): EntryOutcome {
+  #applyNextPut(run: OpenPutRun, term: number): EntryOutcome {
     const outcome = this.#collect(run.applyNext(term))
     if (!run.isComplete) return outcome
     this.#closeRun()
@@ -161,7 +161,7 @@ export class Store implements AsyncDisposable {
     this.#run = undefined
   }
 
-  #collect({ outcome, changes }: Applied): Outcome {
+  #collect({ outcome, changes }: ApplyResult): CommandOutcome {
     for (const change of changes) this.#unpublished.push(change)
     return outcome
   }
@@ -217,12 +217,12 @@ export class Store implements AsyncDisposable {
    * ERR_SKEIN_TOO_LARGE; ERR_SKEIN_NOT_LEADER, ERR_SKEIN_NO_QUORUM (not applied); ERR_SKEIN_OUTCOME_UNKNOWN (a retry with the
    * same `requestId` is safe)
    */
-  async submit(ops: readonly Op[], options: SubmitOptions): Promise<Accepted> {
+  async submit(ops: readonly Op[], options: SubmitOptions): Promise<AcceptedOutcome> {
     // Commands must enter the log in call order, so await only when necessary.
     if (!isLevelReached(this.#tables, ops)) await levelReached(this, ops, this.#clock, options)
     let decided: readonly Op[] | undefined
     try {
-      decided = decide(this.#tables, ops)
+      decided = resolveServiceOps(this.#tables, ops)
     } catch (error) {
       if (!(error instanceof SkeinError) || error.code === 'ERR_SKEIN_INVALID_SPEC') throw error
     }
@@ -233,12 +233,12 @@ export class Store implements AsyncDisposable {
       const applied =
         options.requestId === undefined ? undefined : this.#tables.outcomeOf(options.requestId, options.fingerprints)
       if (applied?.ok === true) return applied
-      decided = decide(this.#tables, ops)
+      decided = resolveServiceOps(this.#tables, ops)
     }
     return decided.length === 0 ? { ok: true, version: this.appliedIndex } : await this.#submit(decided, options)
   }
 
-  async #submit(ops: readonly Op[], options: SubmitOptions): Promise<Accepted> {
+  async #submit(ops: readonly Op[], options: SubmitOptions): Promise<AcceptedOutcome> {
     const { requestId = makeId(this.#random), by, deadlineMs = 10_000, signal } = options
     const level = levelOf(this.#tables.cluster)
     const { atMs, wallMs } = this.time.stamp(ops, level)
@@ -255,7 +255,7 @@ export class Store implements AsyncDisposable {
    * Proposes plain puts together, and resolves with the outcome of each. Needs `putRunsLevel`.
    * @throws {SkeinError} as `submit`, for all of the puts
    */
-  async submitRun(run: Omit<PutRun, 'atMs'>, deadlineMs: number): Promise<readonly Outcome[]> {
+  async submitRun(run: Omit<PutRun, 'atMs'>, deadlineMs: number): Promise<readonly CommandOutcome[]> {
     const [data, ...more] = encodePutRun({ ...run, atMs: this.time.now() })
     const outcome = await this.#propose(data, { requestId: numberedId(run.prefix, run.number), deadlineMs, more })
     assert(outcome.ofRun?.length === run.keys.length, 'the last entry of a run follows all others')
@@ -272,7 +272,7 @@ export class Store implements AsyncDisposable {
   }
 
   /** Streams changes from now, or after `since`, until the signal fires or the store closes. A slow reader gets a resync. */
-  watch(options?: WatchOptions): AsyncIterable<StoreChange> {
+  watch(options?: StoreWatchOptions): AsyncIterable<StoreChange> {
     return this.#watchers.watch(options)
   }
 
@@ -306,7 +306,7 @@ export class Store implements AsyncDisposable {
     return kinds.reduce((sum, kind) => sum + this.#tables.writesOf(kind), 0)
   }
 
-  #publish(changes: readonly Change[]): void {
+  #publish(changes: readonly RecordChange[]): void {
     const { version } = this.#tables
     this.#watchers.publish(changes, version)
     if (changes.length === 0) return
@@ -314,7 +314,7 @@ export class Store implements AsyncDisposable {
   }
 }
 
-const strayPut: Outcome = {
+const strayPut: CommandOutcome = {
   ok: false,
   code: 'ERR_SKEIN_BAD_MESSAGE',
   message: 'command: continues no run of puts',
@@ -326,7 +326,7 @@ function onlyFollows(): never {
 }
 
 /** The error a refused command's caller gets. */
-export function rejectionOf({ code, message, detail }: Extract<Outcome, { ok: false }>): SkeinError {
+export function rejectionOf({ code, message, detail }: Extract<CommandOutcome, { ok: false }>): SkeinError {
   // The casts are safe: code and detail come from a SkeinError that apply caught.
   return new SkeinError(
     code as ErrorCode,
@@ -345,7 +345,7 @@ function rejectionMessage(code: string, detail: unknown): string {
 }
 
 /** Returns the command, or for malformed bytes a rejection that is the same on every replica. */
-function decoded(data: Uint8Array): ReturnType<typeof decodeEntry> | Extract<Outcome, { ok: false }> {
+function decoded(data: Uint8Array): ReturnType<typeof decodeEntry> | Extract<CommandOutcome, { ok: false }> {
   try {
     return decodeEntry(data)
   } catch (error) {

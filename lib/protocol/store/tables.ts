@@ -1,16 +1,16 @@
 /** The tables of all resources. Only apply and restore change them, through `write`. Pure. */
 
-import type { Table } from './resource.js'
+import type { RowTable } from './resource.js'
 import * as resources from './resources/all-rows.js'
-import { kinds, kindsInOrder, type Readers, type Row, type RowKind, type RowRef } from './rows.js'
+import { kindsInOrder, type RowKind, type RowRef, rowKinds, type StoreRow, type TableReaders } from './rows.js'
 
 interface TableEntry {
-  readonly table: Table<RowKind, Row['key'], unknown, Row>
+  readonly table: RowTable<RowKind, StoreRow['key'], unknown, StoreRow>
   readonly isFlat: boolean
   writes: number
 }
 
-export interface Tables extends Readers {}
+export interface Tables extends TableReaders {}
 
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the constructor adds the members of every resource's view
 export class Tables {
@@ -24,16 +24,16 @@ export class Tables {
     for (const { tables, view } of Object.values(resources).map((each) => each.open())) {
       for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(view))) this.#offer(name, member)
       for (const [kind, table] of Object.entries(tables))
-        entries.push([kind, { table, isFlat: kinds[kind as RowKind].isFlat, writes: 0 }])
+        entries.push([kind, { table, isFlat: rowKinds[kind as RowKind].isFlat, writes: 0 }])
     }
     this.#entries = Object.fromEntries(entries) as Record<RowKind, TableEntry>
   }
 
-  read({ kind, key, record }: RowRef & { readonly record?: unknown }): Row {
-    return { kind, key, record: this.#entries[kind].table.get(key, record as never) } as Row
+  read({ kind, key, record }: RowRef & { readonly record?: unknown }): StoreRow {
+    return { kind, key, record: this.#entries[kind].table.get(key, record as never) } as StoreRow
   }
 
-  write({ kind, key, record }: Row): void {
+  write({ kind, key, record }: StoreRow): void {
     const entry = this.#entries[kind]
     if (entry.isFlat) Object.freeze(record)
     else deepFreeze(record)
@@ -47,7 +47,7 @@ export class Tables {
   }
 
   /** All rows as of this call, in a fixed order. Later changes do not affect the iteration. */
-  rows(): Generator<Row> {
+  rows(): Generator<StoreRow> {
     return joined(kindsInOrder.map(({ kind }) => this.#entries[kind].table.rows(kind)))
   }
 
@@ -67,7 +67,7 @@ export class Tables {
   }
 }
 
-function* joined(parts: readonly Iterable<Row>[]): Generator<Row> {
+function* joined(parts: readonly Iterable<StoreRow>[]): Generator<StoreRow> {
   for (const part of parts) yield* part
 }
 

@@ -2,10 +2,10 @@
 import { isSkeinError } from '../../base/errors.js'
 import type { Op } from './command.js'
 import type { Store, SubmitOptions } from './store.js'
-import type { View } from './view.js'
+import type { StoreView } from './view.js'
 
 export interface Transaction {
-  readonly view: View
+  readonly view: StoreView
   add(...ops: readonly Op[]): void
 }
 

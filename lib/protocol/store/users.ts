@@ -4,7 +4,7 @@ import type { PayloadKind } from '../../model/data/payload.js'
 import type { NamedHead } from '../../model/head.js'
 import type { Service } from '../../model/spec/service.js'
 import { servicesUsing } from './queries.js'
-import type { View } from './view.js'
+import type { StoreView } from './view.js'
 
 type UsedKind = PayloadKind | 'network'
 
@@ -12,7 +12,7 @@ type UsedKind = PayloadKind | 'network'
 const namedMax = 10
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function rejectInUse(view: View, kind: UsedKind, { id, name }: NamedHead): void {
+export function rejectInUse(view: StoreView, kind: UsedKind, { id, name }: NamedHead): void {
   const users = servicesUsing(view, kind, id)
   if (users.length === 0) return
   const message = `${kind} ${name} is used by ${named(users)}; update or remove those services first`
@@ -25,7 +25,7 @@ export function rejectInUse(view: View, kind: UsedKind, { id, name }: NamedHead)
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-export function missing(kind: UsedKind, id: string): never {
+export function throwNotFound(kind: UsedKind, id: string): never {
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${id}: there is none; see the list of ${kind}s`, { kind, ref: id })
 }
 

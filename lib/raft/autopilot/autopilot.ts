@@ -1,7 +1,7 @@
 import createDebug from 'debug'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
-import { Health, type LeaderObservation } from './health.js'
+import { type LeaderObservation, MemberHealthTracker } from './health.js'
 import type { ResolvedAutopilotOptions } from './options.js'
 import { type AutopilotPlan, type AutopilotStep, planAutopilot } from './plan.js'
 
@@ -19,7 +19,7 @@ export interface AutopilotDeps {
 /** Inspects the members while this peer leads and makes one membership change at a time. Never starts or stops processes. */
 export class Autopilot {
   readonly #deps: AutopilotDeps
-  readonly #health: Health
+  readonly #health: MemberHealthTracker
   readonly #checkIntervalMs: number
   #cancel: (() => void) | undefined
   #work: Promise<void> | undefined
@@ -29,7 +29,7 @@ export class Autopilot {
     this.#deps = deps
     const { healthyMs, lagEntriesMax } = deps.options
     this.#checkIntervalMs = Math.max(1, Math.floor(healthyMs / 4))
-    this.#health = new Health({ lagEntriesMax, lateMs: healthyMs })
+    this.#health = new MemberHealthTracker({ lagEntriesMax, lateMs: healthyMs })
   }
 
   /** The next step and the conditions being waited for; undefined when this peer is not the leader. */

@@ -13,7 +13,7 @@ export interface LeaderObservation {
 }
 
 /** Tracks, for one leader term, when each member last responded and since when it has been caught up. Pure. */
-export class Health {
+export class MemberHealthTracker {
   readonly #lagEntriesMax: number
   readonly #lateMs: number
   #term = 0

@@ -6,7 +6,7 @@
  * @module
  */
 export { Autopilot } from './autopilot.js'
-export { Health, type LeaderObservation } from './health.js'
+export { type LeaderObservation, MemberHealthTracker } from './health.js'
 export { type AutopilotOptions, type ResolvedAutopilotOptions, resolveAutopilotOptions } from './options.js'
 export {
   type AutopilotPlan,

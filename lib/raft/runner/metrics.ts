@@ -12,15 +12,15 @@ import type { Appender } from './disk/appender.js'
 import type { Ticker } from './elections/ticker.js'
 import type { Applier } from './requests/applier.js'
 import type { Proposals } from './requests/proposals.js'
-import type { Reader } from './requests/reader.js'
+import type { ReadCoordinator } from './requests/reader.js'
 import type { RaftEvents } from './role-events.js'
 import type { OutgoingSnapshots } from './snapshots/outgoing-snapshots.js'
 import type { Snapshotter } from './snapshots/snapshotter.js'
-import type { Contacts } from './status.js'
+import type { LastContacts } from './status.js'
 import { type Summary, SummaryCollector } from './summary.js'
 import type { Inbox } from './wire/inbox.js'
 import type { RaftOutbox } from './wire/outbox.js'
-import type { RoundTrips } from './wire/round-trips.js'
+import type { HeartbeatRoundTrips } from './wire/round-trips.js'
 
 /** One value for each member, keyed by its Raft id. */
 type ByPeer = Readonly<Record<string, number>>
@@ -190,18 +190,18 @@ export class RunnerCounts {
 }
 
 /** The runner components that supply metrics. */
-export interface Counted {
+export interface RunnerMetricSources {
   readonly node: RawNode
   readonly nowMs: number
   readonly isStopped: boolean
   readonly applier: Applier
   readonly appender: Appender
-  readonly contacts: Contacts
-  readonly roundTrips: RoundTrips
+  readonly contacts: LastContacts
+  readonly roundTrips: HeartbeatRoundTrips
   readonly disk: RaftDisk
   readonly ticker: Ticker
   readonly proposals: Proposals
-  readonly reader: Reader
+  readonly reader: ReadCoordinator
   readonly outbox: RaftOutbox
   readonly outgoing: OutgoingSnapshots
   readonly inbox: Inbox
@@ -210,7 +210,7 @@ export interface Counted {
   readonly counts: RunnerCounts
 }
 
-export function metricsOf(parts: Counted): RaftRunnerMetrics {
+export function metricsOf(parts: RunnerMetricSources): RaftRunnerMetrics {
   const { node, nowMs, applier, appender, contacts, disk, ticker, proposals, reader, outbox, outgoing, inbox, counts } = parts
   const { id, term, lead, commit, progress } = node.status()
   const { appends, entries, bytes, segments } = disk.metrics
@@ -282,7 +282,7 @@ function metricsOfPeers(
   self: RaftId,
   lastIndex: number,
   progress: ReadonlyMap<RaftId, ProgressStatus>,
-  roundTrips: RoundTrips,
+  roundTrips: HeartbeatRoundTrips,
 ): Pick<RaftRunnerMetrics, Extract<keyof RaftRunnerMetrics, `peer${string}`>> {
   const others = [...progress].filter(([id]) => id !== self)
   const byPeer = (read: (status: ProgressStatus, id: RaftId) => number | undefined): ByPeer =>

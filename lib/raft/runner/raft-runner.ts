@@ -27,7 +27,7 @@ import { EarlyElection } from './elections/early-elections.js'
 import { IdlePace } from './elections/idle-pace.js'
 import { provesLeadership, StallGrace } from './elections/stall-grace.js'
 import { SuccessionTimer } from './elections/succession.js'
-import { takeover } from './elections/takeover.js'
+import { waitForTakeover } from './elections/takeover.js'
 import { Ticker } from './elections/ticker.js'
 import { makeCore } from './make-core.js'
 import { metricsOf, type RaftRunnerMetrics, RunnerCounts } from './metrics.js'
@@ -35,17 +35,17 @@ import { type RaftRunnerOptions, type ResolvedRunnerOptions, resolveRunnerOption
 import { Applier } from './requests/applier.js'
 import { type ConfirmOptions, Proposals, type ProposeOptions, type WaitOptions } from './requests/proposals.js'
 import { Proposer } from './requests/proposer.js'
-import { Reader } from './requests/reader.js'
-import { confChangeRejected, notAVoter, notLeader, stopped } from './requests/rejections.js'
+import { ReadCoordinator } from './requests/reader.js'
+import { confChangeRejected, notAVoter, notLeader, raftStoppedError } from './requests/rejections.js'
 import { copyConf, type RaftEvent, RaftEvents, roleOf } from './role-events.js'
 import { IncomingSnapshots } from './snapshots/incoming-snapshots.js'
 import { isTooOldFor, OutgoingSnapshots } from './snapshots/outgoing-snapshots.js'
 import { Snapshotter } from './snapshots/snapshotter.js'
-import { Contacts, type QuorumStatus, type RaftRunnerStatus, runnerStatusOf } from './status.js'
+import { LastContacts, type QuorumStatus, type RaftRunnerStatus, runnerStatusOf } from './status.js'
 import { copyFrame, hasSnapshot, Inbox } from './wire/inbox.js'
 import { RaftOutbox } from './wire/outbox.js'
 import { encodeFrame, frameHead } from './wire/raft-codec.js'
-import { RoundTrips } from './wire/round-trips.js'
+import { HeartbeatRoundTrips } from './wire/round-trips.js'
 import { Stragglers } from './wire/stragglers.js'
 
 const debug = createDebug('skein:raft')
@@ -81,10 +81,10 @@ export class RaftRunner implements AsyncDisposable {
   readonly #inbox: Inbox
   readonly #proposals: Proposals
   readonly #proposer: Proposer
-  readonly #reader: Reader
+  readonly #reader: ReadCoordinator
   readonly #events: RaftEvents
-  readonly #contacts = new Contacts()
-  readonly #roundTrips = new RoundTrips()
+  readonly #contacts = new LastContacts()
+  readonly #roundTrips = new HeartbeatRoundTrips()
   readonly #ended = deferred<unknown>()
   /** The torn, unacknowledged write that was truncated from the log at startup, if any. */
   readonly repaired: Repair | undefined
@@ -169,7 +169,7 @@ export class RaftRunner implements AsyncDisposable {
       position: () => this.#node.basicStatus(),
       stored: (message) => this.#snapshotStored(message),
     })
-    this.#reader = new Reader(this.#node, options, this.#applier, () => this.#wake())
+    this.#reader = new ReadCoordinator(this.#node, options, this.#applier, () => this.#wake())
     this.#succession = new SuccessionTimer(this.#node, clock, (campaign) => {
       this.#guard(campaign)
       this.#wake()
@@ -304,12 +304,12 @@ export class RaftRunner implements AsyncDisposable {
     if (status.raftState !== 'StateLeader') throw notLeader(status)
     if (to === status.id) return
     if (!this.#applier.conf.voters.includes(to)) throw notAVoter(to)
-    const done = takeover({
+    const done = waitForTakeover({
       to,
       timeoutMs: this.#electionMs * 2,
       clock: this.#options.clock,
       observe: (listener) => this.observe(listener),
-      over: this.ended.then((cause) => Promise.reject(stopped(cause))),
+      over: this.ended.then((cause) => Promise.reject(raftStoppedError(cause))),
     })
     this.#pace.busy()
     this.#guard(() => this.#node.transferLeader(to))
@@ -622,7 +622,7 @@ export class RaftRunner implements AsyncDisposable {
   #requireRunning(): void {
     if (this.#phase === 'opened')
       throw new SkeinError('ERR_SKEIN_STOPPED', 'this peer has not started; call start() first', { what: 'raft' })
-    if (this.#phase !== 'running') throw stopped(this.#failure)
+    if (this.#phase !== 'running') throw raftStoppedError(this.#failure)
   }
 
   // --- shutdown
@@ -646,7 +646,7 @@ export class RaftRunner implements AsyncDisposable {
     } catch (error) {
       this.#fail(error)
     }
-    await this.#incoming.end(stopped(this.#failure))
+    await this.#incoming.end(raftStoppedError(this.#failure))
     await this.#snapshotter.ended
     await this.#disk.close()
     if (this.#phase === 'stopping') this.#phase = 'stopped'
@@ -657,12 +657,12 @@ export class RaftRunner implements AsyncDisposable {
     this.#ticker.stop()
     this.#succession.stop()
     this.#cycles.cancel()
-    this.#snapshotter.stop(stopped(cause))
+    this.#snapshotter.stop(raftStoppedError(cause))
     this.#guard(() => this.#outbox.close(cause === undefined && this.#phase !== 'failed' ? 'sent' : 'dropped'))
     this.#outgoing.end()
-    void this.#incoming.end(stopped(cause))
-    this.#proposer.rejectQueued(stopped(cause))
+    void this.#incoming.end(raftStoppedError(cause))
+    this.#proposer.rejectQueued(raftStoppedError(cause))
     this.#proposals.failAll('this peer stopped', cause)
-    this.#reader.failAll(() => stopped(cause))
+    this.#reader.failAll(() => raftStoppedError(cause))
   }
 }

@@ -67,7 +67,7 @@ export function runnerStatusOf(
  * When each peer's last message arrived. Milliseconds are for display, and ticks decide reachability. No ticks pass while this
  * process is stalled, so a stall does not make other peers look silent.
  */
-export class Contacts {
+export class LastContacts {
   readonly #lastContact = new Map<RaftId, { readonly atMs: number; readonly atTick: number }>()
   #ticks = 0
 

@@ -2,7 +2,7 @@
 import { badMessage } from '../../base/wire/index.js'
 import type { ConfState, Entry, HardState } from '../core/state.js'
 import { confStateMaxBytes, entriesMaxBytes, packConfState, packEntries, unpackConfState, unpackEntries } from './entry-codec.js'
-import { Packer, type Scratch, scalarMaxBytes, Unpacker } from './msgpack.js'
+import { Packer, type ScratchBuffer, scalarMaxBytes, Unpacker } from './msgpack.js'
 
 /** A snapshot as the log knows it; its contents are a file of their own. */
 export interface SnapshotMeta {
@@ -37,7 +37,7 @@ const batchesTag = 1
 const sealTag = 2
 
 /** @param scratch A reusable buffer. The result is then valid only until the buffer's next use. */
-export function encodeBatches(batches: readonly WalBatch[], scratch?: Scratch): Uint8Array {
+export function encodeBatches(batches: readonly WalBatch[], scratch?: ScratchBuffer): Uint8Array {
   let maxBytes = 3 * scalarMaxBytes
   for (const batch of batches) maxBytes += batchMaxBytes(batch)
   const packer = new Packer(maxBytes, scratch)

@@ -9,12 +9,12 @@ import { readEntireFile, type WalFile, type WalFiles } from './files.js'
 import type { RaftDisk } from './raft-disk.js'
 import { scanRecords } from './record.js'
 import { damagedLogRemedy } from './recover.js'
-import { Replay, ReplayError, type WalContents } from './replay.js'
+import { ReplayError, type WalContents, WalReplay } from './replay.js'
 import { decodeSegmentHeader, type SegmentHeader, segmentHeaderBytes, segmentName, segmentSeq } from './segment.js'
 import type { SnapshotId } from './snapshot-reader.js'
-import { Snapshots } from './snapshots.js'
+import { SnapshotStore } from './snapshots.js'
 
-export interface Damage {
+export interface WalDamage {
   readonly file: string
   readonly offset?: number
   readonly why: string
@@ -54,7 +54,7 @@ export interface LogReport {
   /** Term of the last entry. The log with the higher last term is more up to date, regardless of length (thesis §3.6.1). */
   readonly lastTerm: number
   /** Empty when a peer can start on this directory. */
-  readonly damage: readonly Damage[]
+  readonly damage: readonly WalDamage[]
 }
 
 /** One item of a record, with its location. */
@@ -135,7 +135,7 @@ export async function readLog(
 ): Promise<{ readonly contents: WalContents; readonly disk: Pick<RaftDisk, 'readSnapshot'> }> {
   const logDir = join(dir, 'log')
   const { contents } = evaluate(logDir, await readSegments(logDir))
-  const snapshots = await Snapshots.open({ dir: join(dir, 'snapshots'), files: readOnlyFiles })
+  const snapshots = await SnapshotStore.open({ dir: join(dir, 'snapshots'), files: readOnlyFiles })
   return { contents, disk: { readSnapshot: (id) => snapshots.read(id) } }
 }
 
@@ -174,8 +174,8 @@ async function readSegment(path: string, seq: number): Promise<Found> {
 }
 
 /** Applies the startup checks of recover.ts, but reports every failure instead of only the first. */
-function evaluate(logDir: string, found: readonly Found[]): { readonly contents: WalContents; readonly damage: Damage[] } {
-  const damage: Damage[] = []
+function evaluate(logDir: string, found: readonly Found[]): { readonly contents: WalContents; readonly damage: WalDamage[] } {
+  const damage: WalDamage[] = []
   const report = (at: { file: string; offset?: number }, why: string, before: Found | undefined): void => {
     const last = before === undefined ? undefined : lastEntryOf(before)
     const lost = last === undefined ? 'what this file held' : `whatever followed entry ${last.index} of term ${last.term}`
@@ -207,8 +207,8 @@ function isUnfinishedRotation(segment: Found, found: readonly Found[]): boolean 
   return segment === found.at(-1) && segment.records <= 1 && !segment.torn && segment.damage === undefined
 }
 
-function replayed(logDir: string, found: readonly Found[], damage: Damage[]): WalContents {
-  const replay = new Replay()
+function replayed(logDir: string, found: readonly Found[], damage: WalDamage[]): WalContents {
+  const replay = new WalReplay()
   for (const { items } of found) for (const { batch } of items) if (batch !== 'seal') replay.apply(batch)
   try {
     return replay.contents()
@@ -223,9 +223,9 @@ function replayed(logDir: string, found: readonly Found[], damage: Damage[]): Wa
 async function inspectSnapshots(
   dir: string,
   current: SnapshotMark | undefined,
-  damage: Damage[],
+  damage: WalDamage[],
 ): Promise<readonly SnapshotReport[]> {
-  const snapshots = await Snapshots.open({ dir, files: readOnlyFiles })
+  const snapshots = await SnapshotStore.open({ dir, files: readOnlyFiles })
   const reports: SnapshotReport[] = []
   if (current !== undefined && !snapshots.has(current)) {
     damage.push({

@@ -15,7 +15,7 @@ export const scalarMaxBytes = 9
  * A reusable buffer for short-lived bytes. Allocating per write would create megabytes of off-heap garbage per second on a busy
  * log, triggering otherwise unnecessary collections.
  */
-export class Scratch {
+export class ScratchBuffer {
   #bytes = Buffer.allocUnsafeSlow(scratchBytes)
 
   /** Returns at least `sizeBytes` uninitialised bytes, valid until the next call. */
@@ -39,7 +39,7 @@ export class Packer {
    * @param maxBytes Upper bound on the encoded size.
    * @param scratch Buffer to write into. The output is then valid only until the next `take`.
    */
-  constructor(maxBytes: number, scratch?: Scratch) {
+  constructor(maxBytes: number, scratch?: ScratchBuffer) {
     this.#bytes = scratch === undefined ? Buffer.allocUnsafe(maxBytes) : scratch.take(maxBytes)
     this.lasts = scratch === undefined
   }

@@ -4,7 +4,7 @@
  */
 import { isSkeinError } from '../../base/errors.js'
 import type { WalFile, WalFiles } from './files.js'
-import { corrupt, storageFailure } from './recover.js'
+import { corruptFileError, storageFailure } from './recover.js'
 import { type SnapshotDigest, SnapshotReader } from './snapshot-reader.js'
 
 /** Bytes written between syncs. One large sync at the end would delay the log's syncs. */
@@ -85,7 +85,7 @@ export class PartialSnapshot {
   async finish(): Promise<void> {
     await this.#disk(() => this.#file.sync())
     await this.#verify()
-    if (this.#end !== 'found') throw corrupt(this.#path, this.#reader.offset, 'the snapshot that came in has no end')
+    if (this.#end !== 'found') throw corruptFileError(this.#path, this.#reader.offset, 'the snapshot that came in has no end')
     await this.#disk(() => this.#file.close())
   }
 
@@ -101,7 +101,7 @@ export class PartialSnapshot {
       if (part.type !== 'end') continue
       const { crc, sizeBytes } = this.digest
       if (part.crc !== crc || this.#reader.offset !== sizeBytes) {
-        throw corrupt(this.#path, this.#reader.offset, 'the snapshot that came in is not the one that was announced')
+        throw corruptFileError(this.#path, this.#reader.offset, 'the snapshot that came in is not the one that was announced')
       }
       this.#end = 'found'
       return

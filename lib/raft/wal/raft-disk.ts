@@ -5,10 +5,10 @@ import { SkeinError } from '../../base/errors.js'
 import type { SnapshotMeta, WalBatch } from './batch.js'
 import { nodeFiles, type WalFiles } from './files.js'
 import type { PartialSnapshot } from './partial-snapshot.js'
-import { corrupt, openFailure, type Repair } from './recover.js'
+import { corruptFileError, openFailure, type Repair } from './recover.js'
 import type { WalContents } from './replay.js'
 import type { SnapshotDigest, SnapshotId, SnapshotReader } from './snapshot-reader.js'
-import { Snapshots } from './snapshots.js'
+import { SnapshotStore } from './snapshots.js'
 import { Wal, type WalMetrics, type WalOptions } from './wal.js'
 
 /** The settings of the write-ahead log, and how many snapshots stay beside it. */
@@ -30,11 +30,11 @@ export interface RaftDiskOpened {
 /** The log and the snapshots of one Raft peer, in a directory. */
 export class RaftDisk {
   readonly #wal: Wal
-  readonly #snapshots: Snapshots
+  readonly #snapshots: SnapshotStore
   readonly #unlock: () => Promise<void>
   #closed: Promise<void> | undefined
 
-  private constructor(wal: Wal, snapshots: Snapshots, unlock: () => Promise<void>) {
+  private constructor(wal: Wal, snapshots: SnapshotStore, unlock: () => Promise<void>) {
     this.#wal = wal
     this.#snapshots = snapshots
     this.#unlock = unlock
@@ -57,11 +57,11 @@ export class RaftDisk {
 
   static async #openLocked(options: RaftDiskOptions & { files: WalFiles }, unlock: () => Promise<void>): Promise<RaftDiskOpened> {
     const { dir, files, keepSnapshots = 2 } = options
-    const snapshots = await Snapshots.open({ dir: join(dir, 'snapshots'), files, keep: keepSnapshots })
+    const snapshots = await SnapshotStore.open({ dir: join(dir, 'snapshots'), files, keep: keepSnapshots })
     const { wal, contents, repaired } = await Wal.open({ ...options, dir: join(dir, 'log') })
     try {
       if (contents.hardState === undefined && snapshots.list().length > 0) {
-        throw corrupt(join(dir, 'log'), undefined, 'the log is missing, though snapshots of it exist')
+        throw corruptFileError(join(dir, 'log'), undefined, 'the log is missing, though snapshots of it exist')
       }
       if (contents.snapshot !== undefined) await snapshots.meta(contents.snapshot)
       await snapshots.dropUnmarked(contents.snapshot)

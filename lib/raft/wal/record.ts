@@ -26,18 +26,18 @@ export interface WalRecord {
 }
 
 /** What follows the last good record. */
-export type Tail =
+export type SegmentTail =
   | { readonly state: 'clean'; readonly offset: number }
   /** A write that was cut short; never acknowledged. */
   | { readonly state: 'torn'; readonly offset: number; readonly reason: string }
   /** Damage to what was acknowledged. */
   | { readonly state: 'corrupt'; readonly offset: number; readonly reason: string }
 
-export interface Scan {
+export interface SegmentScan {
   readonly records: readonly WalRecord[]
   /** Chained checksum after the last good record. */
   readonly crc: number
-  readonly tail: Tail
+  readonly tail: SegmentTail
 }
 
 /** The bytes of a record, padded, and the chained checksum after it. */
@@ -65,7 +65,7 @@ export function writeRecord(bytes: Buffer, payload: Uint8Array, previousCrc: num
 }
 
 /** Reads records from `offset` on, and evaluates what follows the last good one. Payloads are views into `bytes`. */
-export function scanRecords(bytes: Buffer, offset: number, previousCrc: number): Scan {
+export function scanRecords(bytes: Buffer, offset: number, previousCrc: number): SegmentScan {
   const records: WalRecord[] = []
   let at = offset
   let crc = previousCrc
@@ -117,7 +117,7 @@ function payloadBytesAt(bytes: Buffer, offset: number): number | undefined {
  * corruption. Files are zero-filled ahead, so a bad last record is torn if it has a blank sector. Otherwise it was written
  * completely, may have been acknowledged, and counts as corrupt.
  */
-function evaluateTail(bytes: Buffer, offset: number): Tail {
+function evaluateTail(bytes: Buffer, offset: number): SegmentTail {
   const end = lastNonZero(bytes, offset)
   if (end === offset) return { state: 'clean', offset }
   for (let at = offset + recordAlignBytes; at + recordHeaderBytes < end; at += recordAlignBytes) {

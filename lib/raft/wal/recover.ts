@@ -7,8 +7,8 @@ import { isError, messageOf, SkeinError } from '../../base/errors.js'
 import { diskFull } from '../../base/storage/index.js'
 import { decodeRecordBody, type WalBatch } from './batch.js'
 import { readEntireFile, type WalFiles } from './files.js'
-import { type Scan, scanRecords } from './record.js'
-import { Replay, ReplayError, type WalContents } from './replay.js'
+import { type SegmentScan, scanRecords } from './record.js'
+import { ReplayError, type WalContents, WalReplay } from './replay.js'
 import { decodeSegmentHeader, type SegmentHeader, segmentHeaderBytes, segmentName, segmentSeq } from './segment.js'
 
 /** A torn write that was truncated from the log. `copy` names a copy of the original file, if there was space for it. */
@@ -35,7 +35,7 @@ export interface SegmentFound {
   readonly lastWriteAt: number
 }
 
-export interface Recovery {
+export interface WalRecovery {
   readonly contents: WalContents
   readonly segments: readonly SegmentFound[]
   readonly repaired: Repair | undefined
@@ -50,7 +50,7 @@ interface SegmentRead {
   readonly path: string
   readonly header: SegmentHeader
   readonly fileBytes: number
-  readonly scan: Scan
+  readonly scan: SegmentScan
   readonly batches: readonly WalBatch[]
   readonly sealed: boolean
 }
@@ -59,7 +59,7 @@ interface SegmentRead {
  * Undefined when the directory holds no log yet.
  * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE (another raft id's log)
  */
-export async function recover(files: WalFiles, dir: string, owner: Owner): Promise<Recovery | undefined> {
+export async function recoverWal(files: WalFiles, dir: string, owner: Owner): Promise<WalRecovery | undefined> {
   const seqs = await cleanAndList(files, dir)
   if (seqs.length === 0) return undefined
   rejectGaps(dir, seqs)
@@ -87,7 +87,7 @@ async function cleanAndList(files: WalFiles, dir: string): Promise<readonly numb
 function rejectGaps(dir: string, seqs: readonly number[]): void {
   for (let i = 1; i < seqs.length; i++) {
     const expected = (seqs[i - 1] as number) + 1
-    if (seqs[i] !== expected) throw corrupt(join(dir, segmentName(expected)), undefined, 'the segment is missing')
+    if (seqs[i] !== expected) throw corruptFileError(join(dir, segmentName(expected)), undefined, 'the segment is missing')
   }
 }
 
@@ -101,11 +101,11 @@ async function readSegment(
   const contents = await readEntireFile(files, path)
   const bytes = Buffer.from(contents.buffer, contents.byteOffset, contents.byteLength)
   const head = decodeSegmentHeader(bytes)
-  if (head.state === 'bad') throw corrupt(path, 0, head.reason)
+  if (head.state === 'bad') throw corruptFileError(path, 0, head.reason)
   rejectOthers(path, head.header, owner)
-  if (head.header.seq !== seq) throw corrupt(path, 0, `the file holds segment ${head.header.seq}`)
+  if (head.header.seq !== seq) throw corruptFileError(path, 0, `the file holds segment ${head.header.seq}`)
   if (before?.sealed && head.header.previousCrc !== before.scan.crc) {
-    throw corrupt(path, 0, 'the segment does not continue the one before it')
+    throw corruptFileError(path, 0, 'the segment does not continue the one before it')
   }
   const scan = scanRecords(bytes, segmentHeaderBytes, head.crc)
   const { batches, sealed } = decodeRecords(path, scan)
@@ -129,18 +129,18 @@ function rejectOthers(path: string, header: SegmentHeader, owner: Owner): void {
   }
 }
 
-function decodeRecords(path: string, scan: Scan): { readonly batches: readonly WalBatch[]; readonly sealed: boolean } {
+function decodeRecords(path: string, scan: SegmentScan): { readonly batches: readonly WalBatch[]; readonly sealed: boolean } {
   const batches: WalBatch[] = []
   let sealed = false
   for (const record of scan.records) {
-    if (sealed) throw corrupt(path, record.offset, 'a record follows the seal of the segment')
+    if (sealed) throw corruptFileError(path, record.offset, 'a record follows the seal of the segment')
     try {
       // Copy the payload. Entries are views into it and would otherwise keep the whole file in memory.
       const body = decodeRecordBody(new Uint8Array(record.payload))
       if (body.type === 'seal') sealed = true
       else for (const batch of body.batches) batches.push(batch)
     } catch (error) {
-      throw corrupt(path, record.offset, `the record does not decode: ${messageOf(error)}`)
+      throw corruptFileError(path, record.offset, `the record does not decode: ${messageOf(error)}`)
     }
   }
   return { batches, sealed }
@@ -161,13 +161,13 @@ async function dropUnfinishedRotation(files: WalFiles, dir: string, reads: Segme
 
 function requireSealed({ path, scan, sealed }: SegmentRead): void {
   const { tail } = scan
-  if (tail.state !== 'clean') throw corrupt(path, tail.offset, `${tail.reason}, and later segments exist`)
-  if (!sealed) throw corrupt(path, tail.offset, 'the segment ends without its seal, and later segments exist')
+  if (tail.state !== 'clean') throw corruptFileError(path, tail.offset, `${tail.reason}, and later segments exist`)
+  if (!sealed) throw corruptFileError(path, tail.offset, 'the segment ends without its seal, and later segments exist')
 }
 
 function rejectMissingSuccessor(dir: string, last: SegmentRead): void {
-  if (last.scan.tail.state === 'corrupt') throw corrupt(last.path, last.scan.tail.offset, last.scan.tail.reason)
-  if (last.sealed) throw corrupt(join(dir, segmentName(last.header.seq + 1)), undefined, 'the segment is missing')
+  if (last.scan.tail.state === 'corrupt') throw corruptFileError(last.path, last.scan.tail.offset, last.scan.tail.reason)
+  if (last.sealed) throw corruptFileError(join(dir, segmentName(last.header.seq + 1)), undefined, 'the segment is missing')
 }
 
 async function repairTail(files: WalFiles, dir: string, { path, scan }: SegmentRead): Promise<Repair | undefined> {
@@ -204,12 +204,12 @@ async function keepTail(files: WalFiles, dir: string, path: string, offset: numb
 }
 
 function replayAll(dir: string, reads: readonly SegmentRead[]): WalContents {
-  const replay = new Replay()
+  const replay = new WalReplay()
   for (const { batches } of reads) for (const batch of batches) replay.apply(batch)
   try {
     return replay.contents()
   } catch (error) {
-    if (error instanceof ReplayError) throw corrupt(dir, undefined, error.message)
+    if (error instanceof ReplayError) throw corruptFileError(dir, undefined, error.message)
     throw error
   }
 }
@@ -236,7 +236,7 @@ export const damagedLogRemedy =
   'If the majority is lost with it, `skein raft recover` makes another peer, whose log is whole, go on alone'
 
 /** Creates the error for a damaged file, with its path, offset and remedy. */
-export function corrupt(file: string, offset: number | undefined, reason: string): SkeinError<'ERR_SKEIN_CORRUPT'> {
+export function corruptFileError(file: string, offset: number | undefined, reason: string): SkeinError<'ERR_SKEIN_CORRUPT'> {
   const where = offset === undefined ? file : `${file} at offset ${offset}`
   return new SkeinError(
     'ERR_SKEIN_CORRUPT',

@@ -18,7 +18,7 @@ export class ReplayError extends Error {
   override readonly name = 'ReplayError'
 }
 
-export class Replay {
+export class WalReplay {
   #hardState: HardState | undefined
   #snapshot: SnapshotMark | undefined
   /** Entries in order. After a gap, left by released segments, only the later entries are kept. */

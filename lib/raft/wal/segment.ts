@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { assert } from '../../base/assert.js'
 import type { WalFile, WalFiles } from './files.js'
-import { Scratch } from './msgpack.js'
+import { ScratchBuffer } from './msgpack.js'
 import { recordBytes, writeRecord } from './record.js'
 
 export const segmentHeaderBytes = 64
@@ -75,7 +75,7 @@ export function decodeSegmentHeader(bytes: Buffer): HeaderRead {
 }
 
 /** A segment that can be appended to. The caller must serialise the writes. */
-export class Segment {
+export class WalSegment {
   readonly path: string
   readonly seq: number
   /** Highest entry index ever written here: the segment may go once a snapshot covers it. */
@@ -83,7 +83,7 @@ export class Segment {
   records = 0
   readonly #file: WalFile
   readonly #growBytes: number
-  readonly #scratch = new Scratch()
+  readonly #scratch = new ScratchBuffer()
   /** Everything up to here was written, if only as zeros. */
   #allocatedBytes: number
   #sizeBytes: number
@@ -144,13 +144,13 @@ export async function createSegment(
   header: SegmentHeader,
   firstPayload: Uint8Array,
   growBytes: number,
-): Promise<Segment> {
+): Promise<WalSegment> {
   const path = join(dir, segmentName(header.seq))
   const file = await files.create(`${path}.tmp`)
   try {
     const { bytes, crc } = encodeSegmentHeader(header)
     await file.write(bytes, 0)
-    const segment = new Segment(file, {
+    const segment = new WalSegment(file, {
       path,
       seq: header.seq,
       sizeBytes: segmentHeaderBytes,

@@ -3,7 +3,7 @@ import { codeOf, isSkeinError, messageOf, type SkeinError } from '../../base/err
 import { decodeSnapshotMeta, type SnapshotMeta } from './batch.js'
 import type { WalFile, WalFiles } from './files.js'
 import { claimedBytes, intactRecord, paddedBytes, recordHeaderBytes, type WalRecord } from './record.js'
-import { corrupt, storageFailure } from './recover.js'
+import { corruptFileError, storageFailure } from './recover.js'
 
 export const snapshotMagic = Buffer.from('skeinsn1')
 export const chunkTag = 1
@@ -75,7 +75,7 @@ export class SnapshotReader {
       return new SnapshotReader(path, file, id, await file.size())
     } catch (error) {
       if (codeOf(error) === 'ENOENT') {
-        throw corrupt(path, undefined, 'the snapshot that the log refers to is missing')
+        throw corruptFileError(path, undefined, 'the snapshot that the log refers to is missing')
       }
       throw storageFailure(path, error, consequence)
     }
@@ -102,7 +102,7 @@ export class SnapshotReader {
     const at = Math.max(0, sizeBytes - endRecordBytes)
     const end = Buffer.from(await this.#disk(() => this.#file.read(at, endRecordBytes)))
     const isEnd = end.length === endRecordBytes && end.readUInt32LE(0) === endPayloadBytes && end[recordHeaderBytes] === endTag
-    if (!isEnd) throw corrupt(this.path, at, 'the end of the snapshot is missing')
+    if (!isEnd) throw corruptFileError(this.path, at, 'the end of the snapshot is missing')
     return { index: this.#id.index, term: this.#id.term, sizeBytes, crc: end.readUInt32LE(8) }
   }
 
@@ -195,13 +195,13 @@ export class SnapshotReader {
   }
 
   #damaged(offset: number): SkeinError {
-    return corrupt(this.path, offset, 'a record of the snapshot is damaged or missing')
+    return corruptFileError(this.path, offset, 'a record of the snapshot is damaged or missing')
   }
 
   async #readMagic(limitBytes: number): Promise<boolean> {
     if (limitBytes < snapshotMagic.length) return false
     const head = await this.#hold(0, snapshotMagic.length, limitBytes)
-    if (!snapshotMagic.equals(head)) throw corrupt(this.path, 0, 'the file does not start as a snapshot')
+    if (!snapshotMagic.equals(head)) throw corruptFileError(this.path, 0, 'the file does not start as a snapshot')
     this.#next = { offset: snapshotMagic.length, crc: 0 }
     return true
   }
@@ -231,20 +231,20 @@ export class SnapshotReader {
       return { type: 'chunk', chunk: body }
     }
     if (payload[0] !== endTag || payload.length !== endPayloadBytes)
-      throw corrupt(this.path, offset, 'neither a chunk nor the end')
+      throw corruptFileError(this.path, offset, 'neither a chunk nor the end')
     const end = Buffer.from(body)
     if (end.readDoubleLE(0) === this.#chunks && end.readDoubleLE(8) === this.#chunkBytes) return { type: 'end', crc }
-    throw corrupt(this.path, offset, 'chunks of the snapshot are missing')
+    throw corruptFileError(this.path, offset, 'chunks of the snapshot are missing')
   }
 
   #metaOf(payload: Uint8Array, offset: number): SnapshotMeta {
     try {
       const meta = decodeSnapshotMeta(payload)
       if (isSameSnapshot(meta, this.#id)) return meta
-      throw corrupt(this.path, offset, `the file holds the snapshot at ${meta.index} of term ${meta.term}`)
+      throw corruptFileError(this.path, offset, `the file holds the snapshot at ${meta.index} of term ${meta.term}`)
     } catch (error) {
       if (isSkeinError(error, 'ERR_SKEIN_CORRUPT')) throw error
-      throw corrupt(this.path, offset, `the snapshot's head does not decode: ${messageOf(error)}`)
+      throw corruptFileError(this.path, offset, `the snapshot's head does not decode: ${messageOf(error)}`)
     }
   }
 

@@ -14,7 +14,7 @@ import { encodeSnapshotMeta, type SnapshotMeta } from './batch.js'
 import { nodeFiles, type WalFile, type WalFiles } from './files.js'
 import { PartialSnapshot, syncEveryBytes } from './partial-snapshot.js'
 import { encodeRecord } from './record.js'
-import { corrupt, openFailure, storageFailure } from './recover.js'
+import { corruptFileError, openFailure, storageFailure } from './recover.js'
 import {
   chunkTag,
   endPayloadBytes,
@@ -28,7 +28,7 @@ import {
 
 const consequence = 'The snapshot is unavailable, but the log is unaffected. Check the disk'
 
-export interface SnapshotsOptions {
+export interface SnapshotStoreOptions {
   /** Holds nothing but snapshots; created when missing. */
   readonly dir: string
   readonly files?: WalFiles
@@ -36,7 +36,7 @@ export interface SnapshotsOptions {
   readonly keep?: number
 }
 
-export class Snapshots {
+export class SnapshotStore {
   readonly #dir: string
   readonly #files: WalFiles
   readonly #keep: number
@@ -62,12 +62,12 @@ export class Snapshots {
    * Opens the directory and removes temporary files. Partially received files are kept for resuming.
    * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
    */
-  static async open({ dir, files = nodeFiles, keep = 2 }: SnapshotsOptions): Promise<Snapshots> {
+  static async open({ dir, files = nodeFiles, keep = 2 }: SnapshotStoreOptions): Promise<SnapshotStore> {
     try {
       await files.makeDir(dir)
       const names = await files.list(dir)
       for (const name of names) if (name.endsWith('.tmp')) await files.remove(join(dir, name))
-      return new Snapshots(dir, files, keep, names)
+      return new SnapshotStore(dir, files, keep, names)
     } catch (error) {
       throw openFailure(dir, error)
     }
@@ -116,7 +116,7 @@ export class Snapshots {
     const reader = await this.open(id)
     try {
       const head = await reader.next()
-      if (head?.type !== 'meta') throw corrupt(reader.path, 0, 'the head of the snapshot is missing')
+      if (head?.type !== 'meta') throw corruptFileError(reader.path, 0, 'the head of the snapshot is missing')
       return head.meta
     } finally {
       await reader.close()

@@ -3,11 +3,11 @@ import { SkeinError } from '../../base/errors.js'
 import type { RequiredDefined } from '../../base/required-defined.js'
 import { encodeBatches, encodeSeal, type SnapshotMark, type WalBatch } from './batch.js'
 import { nodeFiles, type WalFiles } from './files.js'
-import { Scratch } from './msgpack.js'
+import { ScratchBuffer } from './msgpack.js'
 import { encodeRecord } from './record.js'
-import { openFailure, type Recovery, type Repair, recover, type SegmentFound, storageFailure } from './recover.js'
+import { openFailure, type Repair, recoverWal, type SegmentFound, storageFailure, type WalRecovery } from './recover.js'
 import { type WalContents, WalHead } from './replay.js'
-import { createSegment, Segment } from './segment.js'
+import { createSegment, WalSegment } from './segment.js'
 
 /** The location, the owner and the tuning of a write-ahead log. */
 export interface WalOptions {
@@ -67,8 +67,8 @@ export class Wal {
   readonly #options: RequiredDefined<WalOptions>
   readonly #head: WalHead
   readonly #sealed: Sealed[]
-  #segment: Segment
-  readonly #scratch = new Scratch()
+  #segment: WalSegment
+  readonly #scratch = new ScratchBuffer()
   #queueTail: Promise<unknown> = Promise.resolve()
   /** Number of running and queued operations. */
   #underWay = 0
@@ -79,7 +79,7 @@ export class Wal {
   #entries = 0
   #bytes = 0
 
-  private constructor(options: RequiredDefined<WalOptions>, head: WalHead, sealed: Sealed[], segment: Segment) {
+  private constructor(options: RequiredDefined<WalOptions>, head: WalHead, sealed: Sealed[], segment: WalSegment) {
     this.#options = options
     this.#head = head
     this.#sealed = sealed
@@ -95,7 +95,7 @@ export class Wal {
     const resolved = { ...options, files, segmentBytes, growBytes }
     try {
       await files.makeDir(dir)
-      const recovery = await recover(files, dir, resolved)
+      const recovery = await recoverWal(files, dir, resolved)
       return recovery === undefined ? await Wal.#create(resolved) : await Wal.#resume(resolved, recovery)
     } catch (error) {
       if (error instanceof SkeinError || error instanceof SkeinBug) throw error
@@ -111,7 +111,7 @@ export class Wal {
     return { wal: new Wal(options, new WalHead(), [], segment), contents, repaired: undefined }
   }
 
-  static async #resume(options: RequiredDefined<WalOptions>, recovery: Recovery): Promise<WalOpened> {
+  static async #resume(options: RequiredDefined<WalOptions>, recovery: WalRecovery): Promise<WalOpened> {
     const { contents, segments, repaired } = recovery
     const [before, last] = [segments.at(-2), segments.at(-1)]
     assert(last !== undefined, 'a recovered log has a last segment')
@@ -119,7 +119,7 @@ export class Wal {
     if (before !== undefined) await settle(options.files, before)
     await settle(options.files, last)
     await options.files.syncDir(options.dir)
-    const segment = new Segment(await options.files.open(last.path), { ...last, growBytes: options.growBytes })
+    const segment = new WalSegment(await options.files.open(last.path), { ...last, growBytes: options.growBytes })
     segment.maxIndex = last.maxIndex
     segment.records = last.records
     const head = new WalHead()

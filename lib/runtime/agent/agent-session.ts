@@ -10,16 +10,16 @@ import type {
   SessionHello,
   SessionOpened,
 } from '../../protocol/contract/peers/session.js'
-import { beat } from './heartbeats.js'
-import type { Reporter, SendReports } from './reporter.js'
-import { pauseOrThrow, within } from './waits.js'
-import type { Worker } from './worker.js'
+import { sendHeartbeats } from './heartbeats.js'
+import type { SendReports, StatusReporter } from './reporter.js'
+import { pauseOrThrow, responseWithin } from './waits.js'
+import type { AgentWorker } from './worker.js'
 
 export interface SessionParts {
   readonly node: string
   readonly api: SessionApi
-  readonly worker: Worker
-  readonly reporter: Reporter
+  readonly worker: AgentWorker
+  readonly reporter: StatusReporter
   readonly clock: Clock
   readonly logger: Logger
   readonly onManagers: (managers: readonly ManagerAddress[]) => void
@@ -34,7 +34,7 @@ const busyMs = 500
 export async function openSession(parts: SessionParts, hello: SessionHello, signal: AbortSignal): Promise<SessionOpened> {
   const { api, clock, node, worker } = parts
   const sent = momentOf(clock)
-  const opened = await within(clock, openTimeoutMs, api.open(node, hello), signal, 'session open')
+  const opened = await responseWithin(clock, openTimeoutMs, api.open(node, hello), signal, 'session open')
   // A majority committed the registration after it was sent, so this manager was still the leader at that time.
   worker.confirmContact(sent, 0)
   return opened
@@ -49,7 +49,11 @@ export async function liveSession(parts: SessionParts, opened: SessionOpened, si
   const end = (): void => over.abort(signal.reason)
   signal.addEventListener('abort', end, { once: true })
   if (signal.aborted) end()
-  const loops = [beat(parts, opened, over.signal), follow(parts, opened, over.signal), report(parts, opened, over.signal)]
+  const loops = [
+    sendHeartbeats(parts, opened, over.signal),
+    follow(parts, opened, over.signal),
+    report(parts, opened, over.signal),
+  ]
   try {
     return await Promise.race(loops)
   } finally {
@@ -67,7 +71,7 @@ async function report(
   const send: SendReports = async (reports) => {
     for (;;) {
       try {
-        return await within(clock, reportTimeoutMs, api.report(node, session, reports), signal, 'report')
+        return await responseWithin(clock, reportTimeoutMs, api.report(node, session, reports), signal, 'report')
       } catch (error) {
         // A new session would only add to the leader's work.
         if (!isSkeinError(error, 'ERR_SKEIN_BUSY')) throw error
@@ -104,7 +108,7 @@ async function followStream(parts: SessionParts, stream: AsyncIterable<Assignmen
     for (;;) {
       const { done, value: message } = await abortable(iterator.next(), signal, 'assignments')
       if (done === true) throw new SkeinError('ERR_SKEIN_STOPPED', 'the manager ended the assignments', { what: 'assignments' })
-      if (!follows(last, message)) {
+      if (!isNextInSequence(last, message)) {
         // Reopening does not help if the very first message is wrong.
         if (last !== undefined) return
         throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'assignments: expected a complete message first', {
@@ -122,6 +126,6 @@ async function followStream(parts: SessionParts, stream: AsyncIterable<Assignmen
 }
 
 /** Whether the message is the next after `last` (undefined: none yet). A complete one may come at any time. */
-export function follows(last: number | undefined, message: Assignments): boolean {
+export function isNextInSequence(last: number | undefined, message: Assignments): boolean {
   return message.type === 'complete' ? message.appliesTo === 0 : last !== undefined && message.appliesTo === last
 }

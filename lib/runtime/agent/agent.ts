@@ -25,7 +25,7 @@ import type { TaskBlobs } from '../drivers/task-blobs.js'
 import { liveSession, openSession, type SessionParts } from './agent-session.js'
 import { taskLogs } from './logs.js'
 import { ProbeErrors } from './probe-errors.js'
-import { Reporter, type ReportSink } from './reporter.js'
+import { type ReportSink, StatusReporter } from './reporter.js'
 import { LogArchive, type LogRetention } from './retained-logs/archive.js'
 import { LogCollector } from './retained-logs/collector.js'
 import { searchRetainedLogs } from './retained-logs/search.js'
@@ -34,12 +34,12 @@ import type { DiskWatch } from './stored/disk-watch.js'
 import { noTaskRows, TaskDb, type TaskRows } from './stored/task-db.js'
 import { TaskAccess } from './task-access.js'
 import type { TaskFolders } from './task-folders.js'
+import type { TaskStateListener } from './task-state-listener.js'
 import type { HaltReason } from './task-states.js'
 import type { TaskRoutes, TaskTraffic } from './task-traffic.js'
-import type { TaskWitness } from './task-witness.js'
 import type { MeteredTask } from './usage/task-meter.js'
-import { pauseOrThrow, within } from './waits.js'
-import { type Reserved, Worker } from './worker.js'
+import { pauseOrThrow, responseWithin } from './waits.js'
+import { AgentWorker, type ReservedResources } from './worker.js'
 
 /** A connection to the leader. */
 export interface AgentLink {
@@ -73,7 +73,7 @@ export interface AgentOptions {
   /** Receives the latest report of each task for other readers than the leader. */
   readonly rows?: ReportSink
   /** Is notified of every change to a task on this node. */
-  readonly witness?: TaskWitness
+  readonly witness?: TaskStateListener
   /** Without it, tasks get no ports and are stopped without a drain. */
   readonly traffic?: TaskTraffic | undefined
   readonly routes?: TaskRoutes | undefined
@@ -119,10 +119,10 @@ export class Agent implements AsyncDisposable {
   readonly access = new TaskAccess({ runner: (id) => this.#worker.runner(id) })
   readonly #options: AgentOptions
   readonly #logger: Logger
-  readonly #reporter: Reporter
+  readonly #reporter: StatusReporter
   readonly #registry: DriverRegistry
   readonly #db: TaskRows
-  readonly #worker: Worker
+  readonly #worker: AgentWorker
   readonly #probeErrors: ProbeErrors
   readonly #logs: LogCollector | undefined
   readonly #stopping = new AbortController()
@@ -138,7 +138,7 @@ export class Agent implements AsyncDisposable {
   constructor(options: AgentOptions) {
     this.#options = options
     this.#logger = options.logger ?? silentLogger
-    this.#reporter = new Reporter(options.rows)
+    this.#reporter = new StatusReporter(options.rows)
     this.#registry = new DriverRegistry(options.drivers)
     this.#db = options.storage === undefined ? noTaskRows : new TaskDb(options.storage)
     if (options.logs !== undefined) {
@@ -146,7 +146,7 @@ export class Agent implements AsyncDisposable {
       this.#logs = new LogCollector(new LogArchive({ ...options.logs, store, clock: options.clock, logger: this.#logger }))
     }
     this.#probeErrors = new ProbeErrors(options.clock, this.#stopping.signal, () => this.#statusChanged())
-    this.#worker = new Worker({
+    this.#worker = new AgentWorker({
       probeErrors: this.#probeErrors,
       logs: this.#logs,
       node: options.node,
@@ -191,7 +191,7 @@ export class Agent implements AsyncDisposable {
   }
 
   /** The resources reserved by this node's unfinished tasks. */
-  reserved(): Reserved {
+  reserved(): ReservedResources {
     return this.#worker.reserved()
   }
 
@@ -300,7 +300,7 @@ export class Agent implements AsyncDisposable {
     await this.#logs?.close()
     for (const driver of this.#registry.all()) {
       try {
-        await within(clock, driverCloseMs, Promise.resolve(driver.close?.()), undefined, 'close')
+        await responseWithin(clock, driverCloseMs, Promise.resolve(driver.close?.()), undefined, 'close')
       } catch (error) {
         this.#logger.warn({ driver: driver.name, why: messageOf(error) }, 'could not close a driver')
       }
@@ -321,7 +321,7 @@ export class Agent implements AsyncDisposable {
     try {
       // Do not reconnect: a new session would cancel the leave request.
       this.#isLeaving = true
-      await within(clock, leaveTimeoutMs, session.api.leave(node, session.id, tasks), signal, 'leave')
+      await responseWithin(clock, leaveTimeoutMs, session.api.leave(node, session.id, tasks), signal, 'leave')
       return session
     } catch (error) {
       this.#logger.info({ node, why: messageOf(error) }, 'could not send the leave request')
@@ -336,7 +336,7 @@ export class Agent implements AsyncDisposable {
     const over = new AbortController()
     try {
       const reported = this.#reporter.finish((reports) => api.report(node, id, reports), over.signal)
-      await within(clock, leaveTimeoutMs, reported, quorumGone, 'report')
+      await responseWithin(clock, leaveTimeoutMs, reported, quorumGone, 'report')
     } catch (error) {
       this.#logger.info({ node, why: messageOf(error) }, 'could not report final task states before leaving')
     } finally {

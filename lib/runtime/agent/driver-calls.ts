@@ -5,7 +5,7 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { invokeCallback, kindOf, warnIfSlow } from '../../base/user-code.js'
 import type { RuntimeDriver } from '../drivers/driver.js'
-import { within } from './waits.js'
+import { responseWithin } from './waits.js'
 
 /** A driver's call that takes longer counts as hung. This leaves time to boot a virtual machine. */
 export const driverCallMs = 300_000
@@ -36,7 +36,7 @@ export async function callDriver<T>(
     ),
   )
   try {
-    const result = within(clock, driverCallMs, invokeCallback(name, call), abandoned.signal, name)
+    const result = responseWithin(clock, driverCallMs, invokeCallback(name, call), abandoned.signal, name)
     return await warnIfSlow(name, result, clock, (message) => logger.warn({ driver: driver.name }, message))
   } catch (error) {
     if (!signal.aborted) logger.warn({ driver: driver.name, why: messageOf(error) }, `${name} failed`)

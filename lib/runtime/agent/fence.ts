@@ -13,7 +13,7 @@ export interface FencedTask {
   readonly afterMs: number
 }
 
-export interface FenceRuling {
+export interface FenceDecision {
   /** Tasks to be stopped now. */
   readonly due: readonly FencedTask[]
   /** Milliseconds until the next task is due, or undefined if no task is left. */
@@ -24,7 +24,7 @@ export interface FenceRuling {
  * Decides which tasks must stop now. Pure.
  * @param contact The last confirmed contact with the leader. Undefined if there was none since this process started.
  */
-export function ruleFence(tasks: Iterable<FencedTask>, contact: Moment | undefined, now: Moment): FenceRuling {
+export function ruleFence(tasks: Iterable<FencedTask>, contact: Moment | undefined, now: Moment): FenceDecision {
   const silentMs = contact === undefined ? Number.POSITIVE_INFINITY : sinceMs(contact, now)
   const due: FencedTask[] = []
   let nextMs: number | undefined

@@ -6,11 +6,11 @@ import { isSkeinError } from '../../base/errors.js'
 import { tryCallback } from '../../base/user-code.js'
 import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../../model/spec/health.js'
 import type { Unit, UnitEnd } from '../drivers/driver.js'
-import { type ProbeTarget, probe } from './health-probe.js'
-import { type Health, healthAfter, probeDelayMs, type Readiness, readinessAfter, readyDelayMs } from './health-rules.js'
+import { type ProbeTarget, runHealthProbe } from './health-probe.js'
+import { healthAfter, probeDelayMs, type Readiness, readinessAfter, readyDelayMs, type TaskHealth } from './health-rules.js'
 import type { ProbeErrors } from './probe-errors.js'
 import { endOfUnit } from './unit-lifecycle.js'
-import { pauseOrThrow, within } from './waits.js'
+import { pauseOrThrow, responseWithin } from './waits.js'
 
 export interface HealthWatch extends ProbeTarget {
   readonly unit: Unit
@@ -26,7 +26,7 @@ export interface HealthWatch extends ProbeTarget {
 }
 
 export type HealthResult =
-  | Extract<Health, { state: 'healthy' | 'unhealthy' }>
+  | Extract<TaskHealth, { state: 'healthy' | 'unhealthy' }>
   | { readonly state: 'ended'; readonly end: UnitEnd }
 
 /**
@@ -49,7 +49,7 @@ async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy
   const { clock, check, onProbe } = watch
   const times = healthTimes(check)
   const beganMs = clock.now()
-  let was: Health = { state: from }
+  let was: TaskHealth = { state: from }
   // The time of probes without a result does not count against a slow start.
   let lostMs = 0
   let onHeldUp = from === 'starting' ? watch.onHeldUp : undefined
@@ -120,7 +120,7 @@ async function resultOf(watch: HealthWatch, timeoutMs: number, signal: AbortSign
 async function probeWithin(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined> {
   const over = new AbortController()
   try {
-    return await within(watch.clock, timeoutMs, probe(watch.check, watch, over.signal), signal, 'health probe')
+    return await responseWithin(watch.clock, timeoutMs, runHealthProbe(watch.check, watch, over.signal), signal, 'health probe')
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) return `no response within ${timeoutMs} ms`
     throw error

@@ -29,7 +29,7 @@ const outputBytesMax = 400
 const nodeErrors = /^E(?:MFILE|NFILE|AGAIN|NOMEM|NOBUFS)$/
 
 /** Resolves with the reason if the probe fails, after `onDelay` if it has not reached the task. Never rejects. */
-export async function probe(
+export async function runHealthProbe(
   { command, http, tcp }: HealthCheck,
   target: ProbeTarget,
   signal: AbortSignal,
@@ -45,7 +45,7 @@ export async function probe(
 }
 
 /**
- * Node adds `- Local` to the error of a connection that never left this host, for lack of a route or a port. Without that mark,
+ * Node adds `- SwimState` to the error of a connection that never left this host, for lack of a route or a port. Without that mark,
  * EHOSTUNREACH means that nobody has the task's address. No request reaches such a task either, so it must be replaced.
  */
 function isNodeError(error: unknown): boolean {

@@ -4,7 +4,7 @@ import type { TaskReason } from '../../model/reasons/task.js'
 import { type HealthTimes, startAllowanceMs } from '../../model/spec/health.js'
 import type { TaskEnd } from './task-states.js'
 
-export type Health =
+export type TaskHealth =
   /** No probe has passed yet. */
   | { readonly state: 'starting' }
   | { readonly state: 'healthy' }
@@ -16,7 +16,7 @@ export type Health =
 const firstDelayMs = 50
 
 /** @param fault Why the probe failed, or undefined if it passed. */
-export function healthAfter(was: Health, fault: string | undefined, ageMs: number, times: HealthTimes): Health {
+export function healthAfter(was: TaskHealth, fault: string | undefined, ageMs: number, times: HealthTimes): TaskHealth {
   if (fault === undefined) return { state: 'healthy' }
   if (was.state === 'starting') {
     // Time counts instead of probes, so that the quick probes at the start do not use up the retries.
@@ -38,7 +38,7 @@ export function earlyExitReason(
 }
 
 /** At the start the delay grows with the task's age, so that a quick program is found healthy quickly. */
-export function probeDelayMs({ state }: Health, ageMs: number, { intervalMs, startIntervalMs }: HealthTimes): number {
+export function probeDelayMs({ state }: TaskHealth, ageMs: number, { intervalMs, startIntervalMs }: HealthTimes): number {
   return state === 'starting' ? Math.min(startIntervalMs, Math.max(firstDelayMs, ageMs / 2)) : intervalMs
 }
 

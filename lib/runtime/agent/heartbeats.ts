@@ -4,14 +4,14 @@ import type { Clock } from '../../base/clock.js'
 import { momentOf } from '../../base/moment.js'
 import { afterFairly, noResponseError } from '../../overlay/transport/lateness.js'
 import type { SessionApi, SessionOpened } from '../../protocol/contract/peers/session.js'
-import type { Reporter } from './reporter.js'
-import type { Worker } from './worker.js'
+import type { StatusReporter } from './reporter.js'
+import type { AgentWorker } from './worker.js'
 
 interface BeatParts {
   readonly node: string
   readonly api: Pick<SessionApi, 'beat'>
-  readonly worker: Pick<Worker, 'confirmContact' | 'observer'>
-  readonly reporter: Pick<Reporter, 'onStarted'>
+  readonly worker: Pick<AgentWorker, 'confirmContact' | 'observer'>
+  readonly reporter: Pick<StatusReporter, 'onStarted'>
   readonly clock: Clock
 }
 
@@ -25,7 +25,7 @@ const afterStartMs = 200
  * Sends a session's heartbeats until one fails. They are a third of an idle worker's work, so all share one abort listener.
  * @throws {SkeinError} ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED, or the error of `SessionApi.beat`
  */
-export async function beat(
+export async function sendHeartbeats(
   { api, clock, node, worker, reporter }: BeatParts,
   opened: SessionOpened,
   signal: AbortSignal,

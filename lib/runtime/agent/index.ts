@@ -6,5 +6,5 @@
  * @module
  */
 export { Agent, type AgentLink, type AgentOptions } from './agent.js'
+export type { TaskStateListener } from './task-state-listener.js'
 export type { TaskNames, TaskTraffic } from './task-traffic.js'
-export type { TaskWitness } from './task-witness.js'

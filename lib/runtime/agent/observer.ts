@@ -4,9 +4,9 @@
  */
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
-import { gapReasonMax, type Observation, type ReportedGap } from '../../protocol/contract/peers/session.js'
+import { gapReasonMax, type ObservationReport, type ReportedGap } from '../../protocol/contract/peers/session.js'
 import type { RuntimeDriver } from '../drivers/driver.js'
-import { within } from './waits.js'
+import { responseWithin } from './waits.js'
 
 export interface ObserverDeps {
   readonly clock: Clock
@@ -45,7 +45,7 @@ const retentionMs = 3_600_000
 /** Stands for an unknown age. */
 const longAgoMs = 365 * 86_400_000
 
-export class Observer {
+export class ObservationTracker {
   readonly #deps: ObserverDeps
   /** By task id. */
   readonly #gaps = new Map<string, TaskGap>()
@@ -94,7 +94,7 @@ export class Observer {
     this.#gaps.delete(task)
   }
 
-  observation(): Observation {
+  observation(): ObservationReport {
     const nowMs = this.#deps.clock.now()
     let lagMs = 0
     for (const [driver, { ackedPingMs, why }] of this.#pings) {
@@ -142,7 +142,7 @@ export class Observer {
     const [sentMs, over] = [clock.now(), new AbortController()]
     pings.isPending = true
     try {
-      await within(clock, responseTimeoutMs, Promise.resolve(driver.ping?.(over.signal)), signal, 'ping')
+      await responseWithin(clock, responseTimeoutMs, Promise.resolve(driver.ping?.(over.signal)), signal, 'ping')
       if (pings.why !== undefined) for (const task of this.#deps.tasksOf(driver.name)) this.#close(task, 'driver')
       Object.assign(pings, { ackedPingMs: sentMs, why: undefined })
     } catch (error) {

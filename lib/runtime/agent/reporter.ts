@@ -21,7 +21,7 @@ export type SendReports = (reports: readonly TaskReport[]) => Promise<{ readonly
  * Queues the latest state of each task until the manager acknowledges it. Changes accumulate while a message is in flight, so a
  * busy node sends few, large messages.
  */
-export class Reporter {
+export class StatusReporter {
   /** The gossip rows. They carry what the leader must learn even without a session: ends at once, other states while there is none. */
   readonly #sink: ReportSink | undefined
   readonly #latest = new Map<string, TaskReport>()

@@ -7,9 +7,9 @@ import { kindOf } from '../../base/user-code.js'
 import type { ExecOptions } from '../../model/tasks/task-io.js'
 import { piecesOf, type TaskRequest, type TaskResponse } from '../../protocol/contract/peers/task-access.js'
 import type { Unit } from '../drivers/driver.js'
-import { attend } from './attend.js'
+import { attachToTask } from './attach.js'
 import type { TaskRunner } from './task-runner.js'
-import type { Worker } from './worker.js'
+import type { AgentWorker } from './worker.js'
 
 /** Each command holds a process and a few pieces of input and output. Further commands are refused. */
 const commandsMax = 64
@@ -27,10 +27,10 @@ type Command = Extract<TaskRequest, { type: 'exec' | 'attach' | 'read' | 'write'
 type Work = (streams: Pick<ExecOptions, 'signal' | 'onOutput'> & { readonly input: PassThrough }) => Promise<number>
 
 export class TaskAccess {
-  readonly #worker: Pick<Worker, 'runner'>
+  readonly #worker: Pick<AgentWorker, 'runner'>
   readonly #commands = new Map<string, Running>()
 
-  constructor(worker: Pick<Worker, 'runner'>) {
+  constructor(worker: Pick<AgentWorker, 'runner'>) {
     this.#worker = worker
   }
 
@@ -58,7 +58,7 @@ export class TaskAccess {
   #workOf(task: string, request: Command): Work {
     if (request.type === 'attach') {
       const runner = this.#running(task)
-      return async ({ input, ...rest }) => await attend(runner, { ...rest, input: request.hasInput ? input : undefined })
+      return async ({ input, ...rest }) => await attachToTask(runner, { ...rest, input: request.hasInput ? input : undefined })
     }
     if (request.type === 'exec') {
       const { command, terminal, hasInput, env, workingDir, user, backupKey } = request

@@ -90,13 +90,13 @@ export class TaskFolders {
     signal.throwIfAborted()
     if (this.#ready.has(name)) return
     if (blobs === undefined) throw new Error('task.files: this node cannot fetch files')
-    const { unpack } = await import('../files/index.js')
+    const { unpackFolder } = await import('../files/index.js')
     this.#root ??= await mkdtemp(join(tmpdir(), 'skein-code-'))
     const at = join(this.#root, name)
     const file = await blobs.file(task.id, task.spec.files as string, signal)
     try {
       await mkdir(at, { recursive: true, mode: 0o700 })
-      await unpack(createReadStream(file.path, { signal }), join(at, parts.code))
+      await unpackFolder(createReadStream(file.path, { signal }), join(at, parts.code))
       await writeFile(join(at, parts.unpacked), '')
     } catch (cause) {
       await rm(at, { recursive: true, force: true })

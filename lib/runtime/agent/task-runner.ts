@@ -13,7 +13,7 @@ import { invokeCallback } from '../../base/user-code.js'
 import { abilitiesOf, unmetNeed } from '../../model/nodes/driver-abilities.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import { changesHealth, effectiveHealth, type HealthCheck, startingReason } from '../../model/spec/health.js'
-import { type DesiredState, isTerminal, rank } from '../../model/tasks/task.js'
+import { type DesiredState, isTerminal, taskStateRank } from '../../model/tasks/task.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import { taskReason, taskStatus, withStatus } from '../../model/tasks/task-status.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
@@ -21,7 +21,7 @@ import type { Assigned, KeptLog, RuntimeDriver, Unit, UnitEnd, UnitStreams } fro
 import type { GenericPool } from './generic-pool.js'
 import { type HealthResult, type HealthWatch, watchHealth, watchReadiness } from './health-check.js'
 import { earlyExitReason } from './health-rules.js'
-import type { Observer } from './observer.js'
+import type { ObservationTracker } from './observer.js'
 import type { ProbeErrors } from './probe-errors.js'
 import type { LogCollector } from './retained-logs/collector.js'
 import {
@@ -29,11 +29,11 @@ import {
   type HaltReason,
   isStopWanted,
   laterDesired,
-  next,
-  type Observation,
-  observe,
-  type StepResult,
+  nextTaskAction,
+  type ObservedTaskState,
+  stateAfterStep,
   type TaskEnd,
+  type TaskStepResult,
 } from './task-states.js'
 import { type TaskTraffic, withOwnPorts, withServiceVariables } from './task-traffic.js'
 import { filledSpec } from './templates.js'
@@ -65,7 +65,7 @@ export interface TaskRunnerOptions {
   readonly ending: AbortSignal
   readonly traffic?: TaskTraffic | undefined
   readonly probeErrors?: ProbeErrors | undefined
-  readonly observer?: Pick<Observer, 'probed'> | undefined
+  readonly observer?: Pick<ObservationTracker, 'probed'> | undefined
   readonly generic: GenericPool
   readonly logs?: Pick<LogCollector, 'prepared' | 'remove'> | undefined
   readonly clock: Clock
@@ -269,7 +269,7 @@ export class TaskRunner {
     while (!this.#isLeaving) {
       const isOurs = this.#halted !== undefined || this.#fenced !== undefined || this.#failedHealth !== undefined
       const desired = isOurs ? laterDesired(this.#task.desired, 'shutdown') : this.#task.desired
-      const action = next(this.#report.state, desired, this.unit !== undefined)
+      const action = nextTaskAction(this.#report.state, desired, this.unit !== undefined)
       switch (action.type) {
         case 'advance':
           await this.#observed({
@@ -303,7 +303,7 @@ export class TaskRunner {
   }
 
   /** Resolves with undefined if a stop came first. A unit that the driver still delivers afterwards is removed. */
-  async #prepare(): Promise<StepResult | undefined> {
+  async #prepare(): Promise<TaskStepResult | undefined> {
     const { signal } = this.#stopWanted
     let work: Promise<Unit> | undefined
     try {
@@ -332,7 +332,7 @@ export class TaskRunner {
     }
   }
 
-  async #start(): Promise<StepResult | undefined> {
+  async #start(): Promise<TaskStepResult | undefined> {
     const { signal } = this.#stopWanted
     const lifecycle = this.#lifecycle
     if (lifecycle === undefined) return refused('its unit was lost')
@@ -363,7 +363,7 @@ export class TaskRunner {
   }
 
   /** The task may still run after its `wait` has failed, so it is stopped before it can be replaced. */
-  async #lostTrack(error: unknown): Promise<StepResult | undefined> {
+  async #lostTrack(error: unknown): Promise<TaskStepResult | undefined> {
     if (this.isStopping) return undefined
     return (await this.#stop()).type === 'gone' ? refused(error) : undefined
   }
@@ -392,7 +392,7 @@ export class TaskRunner {
     this.#reportReason(startingReason(this.#check))
   }
 
-  async #wait(): Promise<StepResult | undefined> {
+  async #wait(): Promise<TaskStepResult | undefined> {
     const over = new AbortController()
     const { signal } = this.#stopWanted
     try {
@@ -582,20 +582,20 @@ export class TaskRunner {
     return this.#learned({ type: 'stopped', ...end, ...(localReason !== undefined && { reason: localReason }) })
   }
 
-  async #learned(outcome: StepResult | undefined): Promise<void> {
-    const observation = outcome && observe(this.#report.state, outcome)
+  async #learned(outcome: TaskStepResult | undefined): Promise<void> {
+    const observation = outcome && stateAfterStep(this.#report.state, outcome)
     if (observation === undefined) return
     // A task that starts unhealthy must not look healthy for a moment, because that would start its dependents.
     const fault = observation.state === 'running' && this.#check?.reportOnly ? this.#healthFault : undefined
     await this.#observed({ ...observation, ...(fault && { reason: fault }) })
   }
 
-  async #observed({ reason, ...observation }: Observation): Promise<void> {
+  async #observed({ reason, ...observation }: ObservedTaskState): Promise<void> {
     if (this.#isLeaving) return
     // A driver's message may have any length. An oversized message would block all other reports or make the row unreadable.
     this.#report = { id: this.#report.id, ...observation, ...taskStatus(reason, messageMaxChars) }
     const recorded = this.#options.record(this.#report)
-    if (isTerminal(this.#report.state) || rank(this.#report.state) < rank('ready')) return await recorded
+    if (isTerminal(this.#report.state) || taskStateRank(this.#report.state) < taskStateRank('ready')) return await recorded
     // A slow disk must not delay stopping the task.
     const { signal } = this.#stopWanted
     await abortable(recorded, signal, 'record').catch((error: unknown) => {
@@ -621,7 +621,7 @@ export class TaskRunner {
   }
 }
 
-function refused(error: unknown): StepResult {
+function refused(error: unknown): TaskStepResult {
   return { type: 'refused', reason: driverReason(error) }
 }
 

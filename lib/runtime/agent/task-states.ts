@@ -1,9 +1,9 @@
 import { assert, unreachable } from '../../base/assert.js'
 import type { TaskReason } from '../../model/reasons/task.js'
-import { canAdvance, type DesiredState, isTerminal, rank, type TaskState } from '../../model/tasks/task.js'
+import { canAdvance, type DesiredState, isTerminal, type TaskState, taskStateRank } from '../../model/tasks/task.js'
 
 /**
- * The states of one task. `next` maps the observed and desired states to an action. `observe` maps the action's outcome to
+ * The states of one task. `nextTaskAction` maps the observed and desired states to an action. `stateAfterStep` maps the action's outcome to
  * the next observed state. The agent owns every transition from `accepted` on, and states only advance.
  * Source: Docker Swarm's agent (swarmkit `exec.Do`).
  */
@@ -24,7 +24,7 @@ export type TaskAction =
   | { readonly type: 'end' }
 
 /** @param hasUnit Whether this process holds the prepared unit: after a restart of the agent it may have to be made again. */
-export function next(observed: TaskState, desired: DesiredState, hasUnit: boolean): TaskAction {
+export function nextTaskAction(observed: TaskState, desired: DesiredState, hasUnit: boolean): TaskAction {
   if (isTerminal(observed)) return { type: 'end' }
   if (isStopWanted(desired)) return { type: 'stop' }
   switch (observed) {
@@ -61,7 +61,7 @@ export interface TaskEnd {
 }
 
 /** The result of an action. */
-export type StepResult =
+export type TaskStepResult =
   | { readonly type: 'prepared' }
   | { readonly type: 'started' }
   /** The unit was stopped because it failed its health check. */
@@ -71,14 +71,14 @@ export type StepResult =
   | { readonly type: 'refused'; readonly reason: TaskReason }
 
 /** The state observed after an action. */
-export interface Observation {
+export interface ObservedTaskState {
   readonly state: TaskState
   readonly reason: TaskReason
   readonly exitCode?: number
 }
 
 /** The state after an outcome. Undefined if nothing changes: the task has ended, or its unit was prepared a second time. */
-export function observe(observed: TaskState, outcome: StepResult): Observation | undefined {
+export function stateAfterStep(observed: TaskState, outcome: TaskStepResult): ObservedTaskState | undefined {
   if (isTerminal(observed)) return undefined
   const found = observation(observed, outcome)
   return canAdvance(observed, found.state) ? found : undefined
@@ -86,7 +86,7 @@ export function observe(observed: TaskState, outcome: StepResult): Observation |
 
 /** An attempt that never began was rejected; one that may have begun has failed. */
 function stateAfterRejection(observed: TaskState): 'rejected' | 'failed' {
-  return rank(observed) < rank('starting') ? 'rejected' : 'failed'
+  return taskStateRank(observed) < taskStateRank('starting') ? 'rejected' : 'failed'
 }
 
 export function isStopWanted(desired: DesiredState): boolean {
@@ -105,7 +105,7 @@ export function endsFromOutside({ reason }: TaskEnd): boolean {
   return reason?.code === 'engine-lost' || reason?.code === 'evicted'
 }
 
-function observation(observed: TaskState, outcome: StepResult): Observation {
+function observation(observed: TaskState, outcome: TaskStepResult): ObservedTaskState {
   if ((outcome.type === 'ended' || outcome.type === 'refused') && outcome.reason?.code === 'evicted')
     return observation(observed, { ...outcome, type: 'stopped' })
   switch (outcome.type) {

@@ -12,7 +12,7 @@ import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 import type { Unit, UnitEnd } from '../drivers/driver.js'
 import { driverCallMs } from './driver-calls.js'
 import type { TaskEnd } from './task-states.js'
-import { within } from './waits.js'
+import { responseWithin } from './waits.js'
 
 /** Longer state messages are truncated. */
 export const messageMaxChars = 1_000
@@ -149,7 +149,7 @@ export class UnitLifecycle {
 
   #bounded<T>(name: string, call: Promise<T>): Promise<T> {
     const { clock, task } = this.#options
-    return within(clock, task.spec.stopGraceMs + stopExtraMs, call, this.#overdue, name)
+    return responseWithin(clock, task.spec.stopGraceMs + stopExtraMs, call, this.#overdue, name)
   }
 
   #warn(message: string, error?: unknown): void {

@@ -18,7 +18,7 @@ export async function pauseOrThrow(clock: Clock, delayMs: number, signal: AbortS
  * Waits for a response; a stall of our own process is not held against the other end.
  * @throws {SkeinError} ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED, or what `work` rejects with
  */
-export async function within<T>(
+export async function responseWithin<T>(
   clock: Clock,
   timeoutMs: number,
   work: Promise<T>,

@@ -9,7 +9,7 @@ import { describeTaskReason } from '../../model/reasons/task.js'
 import { isFailing } from '../../model/spec/health.js'
 import type { Resources } from '../../model/spec/resources.js'
 import { outlivesPeer } from '../../model/tasks/outliving.js'
-import { isOtherTask, isTerminal, rank } from '../../model/tasks/task.js'
+import { isOtherTask, isTerminal, taskStateRank } from '../../model/tasks/task.js'
 import { emptyCatalog } from '../../model/traffic/catalog.js'
 import type { AssignedTask, Assignments, TaskReport } from '../../protocol/contract/peers/session.js'
 import type { KeptLog, Unit } from '../drivers/driver.js'
@@ -17,24 +17,24 @@ import type { DriverRegistry } from '../drivers/registry.js'
 import { byTask, callDriver, type DriverCaller } from './driver-calls.js'
 import { Fence, type FencedTask } from './fence.js'
 import { GenericPool } from './generic-pool.js'
-import { Observer } from './observer.js'
+import { ObservationTracker } from './observer.js'
 import { PayloadVault } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
 import type { ProbeErrors } from './probe-errors.js'
-import type { Reporter } from './reporter.js'
+import type { StatusReporter } from './reporter.js'
 import type { LogCollector } from './retained-logs/collector.js'
 import { canContinue, isAsAssigned } from './same-task.js'
 import type { DiskWatch } from './stored/disk-watch.js'
 import { afterRestart, mayRun, newReport, recoverWith } from './stored/recovery.js'
-import type { TaskRow, TaskRows } from './stored/task-db.js'
+import type { StoredTask, TaskRows } from './stored/task-db.js'
 import { TaskWrites } from './stored/task-writes.js'
 import type { TaskFolders } from './task-folders.js'
 import { cleanupQuietMs, type TaskPayloads, TaskRunner } from './task-runner.js'
+import type { TaskStateListener } from './task-state-listener.js'
 import { type HaltReason, isStopWanted } from './task-states.js'
 import type { TaskRoutes, TaskTraffic } from './task-traffic.js'
-import type { TaskWitness } from './task-witness.js'
 import { inTickBatches } from './tick-batches.js'
-import { within } from './waits.js'
+import { responseWithin } from './waits.js'
 
 export interface WorkerOptions {
   /** Id of this node. */
@@ -43,8 +43,8 @@ export interface WorkerOptions {
   readonly generic?: GenericIds | undefined
   readonly db: TaskRows
   readonly disk?: Pick<DiskWatch, 'isStalled'> | undefined
-  readonly reporter: Reporter
-  readonly witness?: TaskWitness | undefined
+  readonly reporter: StatusReporter
+  readonly witness?: TaskStateListener | undefined
   readonly traffic?: TaskTraffic | undefined
   readonly routes?: TaskRoutes | undefined
   readonly folders?: TaskFolders | undefined
@@ -58,7 +58,7 @@ export interface WorkerOptions {
 }
 
 /** The resources reserved by a node's unfinished tasks. */
-export interface Reserved extends Resources {
+export interface ReservedResources extends Resources {
   readonly tasks: number
 }
 
@@ -68,8 +68,8 @@ const removalMaxMs = 10_000
  * Reconciles the tasks running on this node with its assignments. Tasks keep running while no manager is reachable, except
  * self-fencing tasks (see `Fence`).
  */
-export class Worker {
-  readonly observer: Observer
+export class AgentWorker {
+  readonly observer: ObservationTracker
   readonly writes: TaskWrites
   readonly #options: WorkerOptions
   readonly #runners = new Map<string, TaskRunner>()
@@ -93,7 +93,7 @@ export class Worker {
   constructor(options: WorkerOptions) {
     this.#options = options
     this.writes = new TaskWrites(options)
-    this.observer = new Observer({
+    this.observer = new ObservationTracker({
       clock: options.clock,
       drivers: () => options.drivers.all(),
       tasksOf: (driver) => this.#startedOn(driver),
@@ -127,7 +127,7 @@ export class Worker {
     const found = rows.map((row) => ({ task: row.task, report: afterRestart(row, units.get(row.task.id)) }))
     for (const { task, report } of found) if (!isTerminal(report.state)) this.#generic.restore(task)
     await db.write({ put: found.filter(({ report }, index) => report !== rows[index]?.report) })
-    if (found.some(({ report }) => rank(report.state) < rank('starting'))) this.writes.holdStarts()
+    if (found.some(({ report }) => taskStateRank(report.state) < taskStateRank('starting'))) this.writes.holdStarts()
     await inTickBatches(found, async (some) => {
       for (const { task, report } of this.#closing ? [] : some) {
         this.#report(task, report)
@@ -162,7 +162,7 @@ export class Worker {
     return [...this.#runners.values()].map(({ report }) => report)
   }
 
-  reserved(): Reserved {
+  reserved(): ReservedResources {
     return { ...this.#reserved }
   }
 
@@ -233,7 +233,7 @@ export class Worker {
   async #assign(tasks: readonly AssignedTask[]): Promise<void> {
     if (this.#closing) return
     const { db } = this.#options
-    const put: TaskRow[] = []
+    const put: StoredTask[] = []
     const continued: TaskRunner[] = []
     for (const task of tasks) {
       const runner = this.#runners.get(task.id)
@@ -328,7 +328,7 @@ export class Worker {
   async #removed(): Promise<void> {
     const { clock, logger } = this.#options
     try {
-      await within(clock, removalMaxMs, Promise.all(this.#removals), undefined, 'removal of tasks')
+      await responseWithin(clock, removalMaxMs, Promise.all(this.#removals), undefined, 'removal of tasks')
     } catch (error) {
       logger.warn({ why: messageOf(error) }, 'a driver did not remove what a task left behind')
     }
@@ -404,7 +404,7 @@ export class Worker {
     return { ...this.#options, signal: this.#ending.signal }
   }
 
-  async #recover(rows: readonly TaskRow[]): Promise<ReadonlyMap<string, Unit>> {
+  async #recover(rows: readonly StoredTask[]): Promise<ReadonlyMap<string, Unit>> {
     const units = new Map<string, Unit>()
     for (const driver of this.#options.drivers.all()) {
       for (const [id, unit] of await recoverWith(driver, rows, this.#options.node, this.#driverCaller)) units.set(id, unit)
@@ -512,7 +512,7 @@ export class Worker {
       const isCurrent = (): boolean => runner.report.state === report.state && !runner.isStopping
       await this.writes.putBeforeStart({ task, report }, isCurrent)
       if (!isCurrent()) return
-    } else if (rank(report.state) > rank('starting'))
+    } else if (taskStateRank(report.state) > taskStateRank('starting'))
       await this.writes.awaitBriefly(db.write({ put: [{ task, report }] })).finally(cancel)
     if (isTerminal(report.state)) this.#generic.release(report.id)
     // Use the current desired state, which may have changed during the write.

@@ -4,7 +4,7 @@ import type { CatalogTask } from '../../model/traffic/catalog.js'
 import type { Balance } from '../../model/traffic/port.js'
 import type { Catalog } from './catalog.js'
 
-export interface Choice {
+export interface BalancerRequest {
   /** Service id. */
   readonly service: string
   /** Default 'least-busy'. */
@@ -46,7 +46,7 @@ export class Balancer {
   }
 
   /** @param tried Ids of tasks to leave out. */
-  pick(choice: Choice, nowMs: number, tried?: ReadonlySet<string>): CatalogTask | undefined {
+  pick(choice: BalancerRequest, nowMs: number, tried?: ReadonlySet<string>): CatalogTask | undefined {
     const { service, balance, source = '', prefer, near } = choice
     const all = this.#candidates(service, nowMs, tried)
     if (all.length <= 1) return all[0]
@@ -100,7 +100,10 @@ export class Balancer {
   }
 
   /** Gives canaries their share. A version without a candidate leaves its share to the other. */
-  #ofOneVersion(tasks: readonly CatalogTask[], { service, balance, source = '', after }: Choice): readonly CatalogTask[] {
+  #ofOneVersion(
+    tasks: readonly CatalogTask[],
+    { service, balance, source = '', after }: BalancerRequest,
+  ): readonly CatalogTask[] {
     const percent = this.#catalog.service(service)?.canary?.percent
     if (percent === undefined) return tasks
     const canaries = tasks.filter(({ canary }) => canary !== undefined)

@@ -1,6 +1,6 @@
 import type { CanaryReport, RequestCount } from '../../model/tasks/canary.js'
 import type { Catalog } from './catalog.js'
-import { classifyOutcome, type Outcome } from './request-outcome.js'
+import { classifyOutcome, type RequestOutcome } from './request-outcome.js'
 
 type Count = { -readonly [Key in keyof RequestCount]: RequestCount[Key] }
 type Counts = Pick<CanaryReport, 'period'> & Record<'canary' | 'old', Count>
@@ -37,7 +37,7 @@ export class CanaryCounter {
   }
 
   /** Counts a request that has ended. @param task The task that was chosen for it. */
-  countResponse(task: string, outcome: Outcome): void {
+  countResponse(task: string, outcome: RequestOutcome): void {
     const result = classifyOutcome(outcome)
     // Such a request is no error, but it stays unanswered. Otherwise a hung canary with impatient clients would be promoted.
     if (result === 'abandoned' && (outcome.durationMs ?? 0) >= shortTimeoutMs) this.sent(task)

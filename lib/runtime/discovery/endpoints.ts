@@ -84,7 +84,7 @@ function withoutFailing(endpoints: readonly Endpoint[]): Endpoint[] {
 }
 
 /** Returns how `present` differs from `reported`, and updates `reported`. Entries of `compared` missing from `present` are removals. */
-export function differences(
+export function diffEndpoints(
   reported: Map<string, Endpoint>,
   present: readonly Endpoint[],
   compared: ReadonlyMap<string, Endpoint>,

@@ -1,5 +1,5 @@
 /** How a request has ended. */
-export interface Outcome {
+export interface RequestOutcome {
   /** 499 if the client left before the response began. */
   readonly status: number
   /** The task has failed after the head of its response. */
@@ -20,7 +20,12 @@ const grpcErrors: ReadonlySet<number | undefined> = new Set([2, 4, 12, 13, 14, 1
 const waitMaxMs = 5_000
 
 /** `abandoned` says nothing about the task. */
-export function classifyOutcome({ status, isBrokenOff, grpcStatus, durationMs = 0 }: Outcome): 'served' | 'failed' | 'abandoned' {
+export function classifyOutcome({
+  status,
+  isBrokenOff,
+  grpcStatus,
+  durationMs = 0,
+}: RequestOutcome): 'served' | 'failed' | 'abandoned' {
   if (status === 499 && durationMs < waitMaxMs) return 'abandoned'
   return status >= 499 || isBrokenOff || grpcErrors.has(grpcStatus) ? 'failed' : 'served'
 }

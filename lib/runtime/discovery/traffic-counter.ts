@@ -1,5 +1,5 @@
-import { addTraffic, bucketOf, bucketsMax, noTraffic, type Traffic } from '../../model/tasks/usage.js'
-import { classifyOutcome, type Outcome } from './request-outcome.js'
+import { addTraffic, bucketOf, bucketsMax, noTraffic, type TrafficSample } from '../../model/tasks/usage.js'
+import { classifyOutcome, type RequestOutcome } from './request-outcome.js'
 
 interface Counts {
   requests: number
@@ -47,7 +47,7 @@ export class TrafficCounter {
   }
 
   /** Counts the end of an HTTP request. */
-  ended(id: string, outcome: Outcome): void {
+  ended(id: string, outcome: RequestOutcome): void {
     const [counts, result] = [this.#of(id), classifyOutcome(outcome)]
     const { status, durationMs = 0 } = outcome
     if (result === 'failed') counts.errors++
@@ -63,9 +63,9 @@ export class TrafficCounter {
    * The traffic since the report before the last, which is two seconds. A longer window would delay the autoscaler. A shorter one
    * would make the rate of a small service jump.
    */
-  report(nowMs: number, open: Iterable<OpenTraffic>): ReadonlyMap<string, Traffic> {
+  report(nowMs: number, open: Iterable<OpenTraffic>): ReadonlyMap<string, TrafficSample> {
     const seconds = Math.max(1, nowMs - this.#before.sinceMs) / 1_000
-    const report = new Map<string, Traffic>()
+    const report = new Map<string, TrafficSample>()
     for (const [id, { requests, errors, served, latencySumMs, buckets }] of [...this.#before.counts, ...this.#counts]) {
       const latencies = [...buckets].flatMap((count, bucket) => (count > 0 ? [bucket, count] : []))
       const rates = {

@@ -1,6 +1,6 @@
 /** The rules of a `.dockerignore` file. Pure. @see Docker's documentation, "Build context" */
 import { posix } from 'node:path'
-import { invalid } from '../../model/validate.js'
+import { invalidSpecError } from '../../model/validate.js'
 
 interface Rule {
   readonly isException: boolean
@@ -45,6 +45,6 @@ function ruleOf(line: string, name: string): Rule {
   try {
     return { isException, prefix: pattern.replace(/[*?[\\].*/, ''), form: new RegExp(`^${source}(?:/|$)`, 's') }
   } catch {
-    throw invalid(name, `${JSON.stringify(line)} is not a valid pattern`, line)
+    throw invalidSpecError(name, `${JSON.stringify(line)} is not a valid pattern`, line)
   }
 }

@@ -1,12 +1,12 @@
 /** Puts the entries of an archive where the tasks of a volume see them. */
-import { type Destination, displayPath, type Entry, isAtOrBelow, PermanentMirrorError } from './mirror/changes.js'
+import { displayPath, type Entry, type ImportDestination, isAtOrBelow, PermanentMirrorError } from './mirror/changes.js'
 import { rootName, stateFile } from './sent-archive.js'
 
 const content = `0/${rootName}`
 const stateFiles = [0, 1].map((serial) => `0/${stateFile(serial)}`)
 
 /** The path in a mirror of what the tasks see. */
-export function seenPathOf({ isSent }: Destination): string {
+export function seenPathOf({ isSent }: ImportDestination): string {
   return isSent ? content : '0'
 }
 
@@ -17,7 +17,7 @@ export function seenPathOf({ isSent }: Destination): string {
  */
 export async function* laidOut<Item extends { readonly entry: Entry }>(
   items: AsyncIterable<Item>,
-  destination: Destination,
+  destination: ImportDestination,
 ): AsyncGenerator<Item> {
   const to = seenPathOf(destination)
   const buffered: Item[] = []

@@ -4,4 +4,4 @@
  * May import: base, model. Must never know: the tables, engines, how an archive gets from one host to another.
  * @module
  */
-export { changedIn, keepOnly, unpack } from './unpack.js'
+export { changedIn, keepOnly, unpackFolder } from './unpack.js'

@@ -5,7 +5,7 @@
 import { databaseFile, databaseMark } from './mirror/databases.js'
 import { parentOf, rootName } from './sent-archive.js'
 
-export interface Shape {
+export interface FileState {
   readonly type: 'file' | 'directory' | 'link' | 'hard-link' | 'other'
   /** `SIZE:DIGEST` of a file, or the target of a link. */
   readonly content: string
@@ -14,42 +14,42 @@ export interface Shape {
   readonly gid: number
 }
 
-export type Listing = ReadonlyMap<string, Shape>
+export type FileListing = ReadonlyMap<string, FileState>
 
 export interface MergeInput {
   /** What skein has last put at each path. */
-  readonly base: Listing
-  readonly next: Listing
+  readonly base: FileListing
+  readonly next: FileListing
   /** What the copy holds. */
-  readonly now: Listing
+  readonly now: FileListing
   /** False if the copy was too large to list. It may then hold more than `now`, so no directory is removed. */
   readonly isComplete: boolean
   /** An interrupted merge was writing these paths, so their content is no task's. */
   readonly pending: ReadonlySet<string>
 }
 
-export interface Merge {
+export interface MergePlan {
   /** Parents come first. Writing replaces whatever is there, except that a directory keeps a directory's content. */
-  readonly write: Listing
+  readonly write: FileListing
   /** A directory is removed with its content. */
   readonly remove: readonly string[]
   /** The sent paths that do not follow the new version. A directory stands for its content. */
   readonly retained: readonly string[]
   /** The next merge's `base`. */
-  readonly base: Listing
+  readonly base: FileListing
 }
 
 /** SQLite keeps recent writes beside its file. */
 const sidecar = /-(?:wal|shm|journal)$/
 
 /** True if what was sent exists to be written: a database, or nothing but empty files and placeholders. */
-export function isMeantForData(source: string, sent: Listing): boolean {
+export function isMeantForData(source: string, sent: FileListing): boolean {
   const files = [...sent].flatMap(([path, { type, content }]) => (type === 'file' ? { path, content } : []))
   if ([source, ...files.map(({ path }) => path)].some((path) => databaseMark.test(path) || databaseFile.test(path))) return true
   return files.every(({ path, content }) => content.startsWith('0:') || /\/\.(?:gitkeep|gitignore|keep)$/.test(path))
 }
 
-export function planMerge(input: MergeInput): Merge {
+export function planMerge(input: MergeInput): MergePlan {
   const spared = sparedFiles(input)
   // A spared file counts as a task's from now on, so that no later version removes it.
   const merge = mergeOf({ ...input, base: new Map([...input.base].filter(([path]) => !spared.has(path))) })
@@ -78,13 +78,13 @@ function countsBelow(paths: readonly string[]): ReadonlyMap<string, number> {
   return counts
 }
 
-function mergeOf(input: MergeInput): Merge {
+function mergeOf(input: MergeInput): MergePlan {
   const { base, next, now, isComplete, pending } = input
   const isChanged = (path: string): boolean => !pending.has(path) && !isSame(now.get(path), base.get(path))
   const changed = [...new Set([...base.keys(), ...now.keys()])].filter(isChanged)
   const databaseOf = databaseFinder(input, changed)
   const holdingData = ancestorsOf(changed.filter((path) => now.has(path)))
-  const merge = { write: new Map<string, Shape>(), remove: [] as string[], base: new Map<string, Shape>() }
+  const merge = { write: new Map<string, FileState>(), remove: [] as string[], base: new Map<string, FileState>() }
   const retained = new Set<string>()
   /** The directories that the copy has after the merge. */
   const directories = new Set([''])
@@ -111,14 +111,14 @@ function mergeOf(input: MergeInput): Merge {
   return { ...merge, retained: [...retained] }
 }
 
-export function isSame(a: Shape | undefined, b: Shape | undefined): boolean {
+export function isSame(a: FileState | undefined, b: FileState | undefined): boolean {
   return a?.type === b?.type && a?.content === b?.content
 }
 
 const access = ['mode', 'uid', 'gid'] as const
 
 /** The entrypoints of many images give the files to their own user. A new version keeps that. */
-function withTasksAccess(wanted: Shape, was: Shape | undefined, found: Shape | undefined): Shape {
+function withTasksAccess(wanted: FileState, was: FileState | undefined, found: FileState | undefined): FileState {
   if (was === undefined || found?.type !== wanted.type) return wanted
   const pick = (key: (typeof access)[number]): number => (found[key] === was[key] ? wanted : found)[key]
   return { ...wanted, mode: pick('mode'), uid: pick('uid'), gid: pick('gid') }
@@ -148,7 +148,7 @@ function ancestorsOf(paths: readonly string[]): ReadonlySet<string> {
 }
 
 /** The paths that a merge must inspect if it cannot list the whole copy. Parents come first. */
-export function pathsToInspect(base: Listing, next: Listing, pending: ReadonlySet<string>): readonly string[] {
+export function pathsToInspect(base: FileListing, next: FileListing, pending: ReadonlySet<string>): readonly string[] {
   const differs = (path: string): boolean =>
     !isSame(base.get(path), next.get(path)) || access.some((key) => base.get(path)?.[key] !== next.get(path)?.[key])
   const paths = [...[...base.keys(), ...next.keys()].filter(differs), ...pending]

@@ -1,7 +1,7 @@
 /** Writes the changes of a first pass as a tar archive. Sparse files use GNU's format 1.0, which GNU tar and bsdtar read. */
 
 import { createHash } from 'node:crypto'
-import { type Change, type Entry, type Extent, zeroBlock } from './mirror/changes.js'
+import { type Entry, type FileExtent, type MirrorChange, zeroBlock } from './mirror/changes.js'
 import { rootName } from './sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from './tar.js'
 import { checksumBlockOf, checksumComment, newChecksum } from './tar-checksum.js'
@@ -19,13 +19,13 @@ export function pieceDigestOf(piece: Uint8Array): Buffer {
  * @param have The digests of the pieces that the reader has already. Those pieces are left out.
  */
 export async function* tarOf(
-  changes: AsyncIterable<Change> | Iterable<Change>,
+  changes: AsyncIterable<MirrorChange> | Iterable<MirrorChange>,
   have: Uint8Array,
   { withChecksum = true } = {},
-): AsyncGenerator<Change> {
+): AsyncGenerator<MirrorChange> {
   const piece = Buffer.allocUnsafe(exportPieceBytes)
   let [at, filled, changedBytes] = [0, 0, 0]
-  function* flush(): Generator<Change> {
+  function* flush(): Generator<MirrorChange> {
     const bytes = piece.subarray(0, filled)
     const from = (at / exportPieceBytes) * pieceDigestBytes
     if (from >= have.length || !pieceDigestOf(bytes).equals(have.subarray(from, from + pieceDigestBytes))) {
@@ -35,7 +35,7 @@ export async function* tarOf(
     at += filled
     filled = 0
   }
-  function* write(bytes: Buffer): Generator<Change> {
+  function* write(bytes: Buffer): Generator<MirrorChange> {
     for (let from = 0; from < bytes.length; ) {
       const count = bytes.copy(piece, filled, from)
       from += count
@@ -56,9 +56,9 @@ export async function* tarOf(
 }
 
 async function* partsOf(
-  changes: AsyncIterable<Change> | Iterable<Change>,
+  changes: AsyncIterable<MirrorChange> | Iterable<MirrorChange>,
   comment: string | undefined,
-): AsyncGenerator<Buffer | Change> {
+): AsyncGenerator<Buffer | MirrorChange> {
   let content: Content | undefined
   for await (const change of changes) {
     if (change.type === 'progress' || change.type === 'warning') yield change
@@ -73,7 +73,7 @@ async function* partsOf(
   yield archiveEnd
 }
 
-function headOf(entry: Entry, extents: readonly Extent[] | undefined, comment: string | undefined): Buffer {
+function headOf(entry: Entry, extents: readonly FileExtent[] | undefined, comment: string | undefined): Buffer {
   const { type, modifiedUs, sizeBytes } = entry
   const isTop = !entry.path.includes('/')
   // An archive cannot have a file as its top, so a single file gets the name that it has in an export of uploaded files.
@@ -98,11 +98,11 @@ function headOf(entry: Entry, extents: readonly Extent[] | undefined, comment: s
 
 /** Yields exactly the bytes that the header has announced, also if the file changes meanwhile. */
 class Content {
-  readonly #extents: readonly Extent[]
+  readonly #extents: readonly FileExtent[]
   #index = 0
   #at = 0
 
-  constructor(extents: readonly Extent[]) {
+  constructor(extents: readonly FileExtent[]) {
     this.#extents = extents
   }
 
@@ -121,7 +121,7 @@ class Content {
 
   *#zerosUpTo(position: number): Generator<Buffer> {
     for (; this.#index < this.#extents.length; this.#index++) {
-      const [from, sizeBytes] = this.#extents[this.#index] as Extent
+      const [from, sizeBytes] = this.#extents[this.#index] as FileExtent
       const end = Math.min(position, from + sizeBytes)
       for (let at = Math.max(this.#at, from); at < end; at += zeroBlock.length) yield zeroBlock.subarray(0, end - at)
       if (position < from + sizeBytes) return

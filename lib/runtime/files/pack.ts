@@ -6,7 +6,7 @@ import { senderPath } from './sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from './tar.js'
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if a file's size has changed since it was listed */
-export async function* pack({ name, entries, read }: Folder): AsyncGenerator<Uint8Array, void> {
+export async function* packFolder({ name, entries, read }: Folder): AsyncGenerator<Uint8Array, void> {
   for (let from = 0; from < entries.length; from += atOnce) {
     const some = entries.slice(from, from + atOnce)
     const contents = await Promise.all(some.map(async (entry) => (entry.sizeBytes === 0 ? [] : await read(entry))))
@@ -36,7 +36,7 @@ export async function* pack({ name, entries, read }: Folder): AsyncGenerator<Uin
 
 export async function digestOf(folder: Folder, signal?: AbortSignal, count?: (bytes: number) => void): Promise<string> {
   const hash = createHash('sha256')
-  for await (const chunk of pack(folder)) {
+  for await (const chunk of packFolder(folder)) {
     if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `reading ${folder.name} was aborted`, { what: 'files' })
     hash.update(chunk)
     count?.(chunk.length)

@@ -4,7 +4,7 @@
  */
 import { createHash, type Hash } from 'node:crypto'
 import { blockBytes } from './tar.js'
-import { damaged } from './tar-reader.js'
+import { damagedArchiveError } from './tar-reader.js'
 
 export const checksumComment = 'the last block holds the skein-sha256 of all others'
 /** The first extended header and its records. */
@@ -24,7 +24,7 @@ export function checksumBlockOf(hash: Hash): Buffer {
  * Yields the archive without its checksum. An archive that announces none passes unchanged.
  * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE, after the last chunk
  */
-export async function* verified(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+export async function* verifyTarChecksum(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const hash = newChecksum()
   let buffered = Buffer.alloc(0)
   let isAnnounced: boolean | undefined
@@ -41,7 +41,9 @@ export async function* verified(archive: AsyncIterable<Uint8Array> | Iterable<Ui
   const rest = buffered.subarray(0, -blockBytes)
   yield rest
   if (!checksumBlockOf(hash.update(rest)).equals(buffered.subarray(-blockBytes)))
-    throw damaged('it ends too early, or does not match its checksum; to import a changed export, unpack it and pack it again')
+    throw damagedArchiveError(
+      'it ends too early, or does not match its checksum; to import a changed export, unpack it and pack it again',
+    )
 }
 
 function announcesChecksum(start: Buffer): boolean {

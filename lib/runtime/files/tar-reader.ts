@@ -51,7 +51,7 @@ export async function* readTar(chunks: AsyncIterable<Uint8Array> | Iterable<Uint
         const sizeBytes = contentEnd - source.position
         extended = new Map()
         yield { ...entry, sizeBytes, ...(map && { sparse: sparseOf(map, sizeBytes) }), content: source.upTo(contentEnd) }
-      } else if (entry.sizeBytes > extensionBytesMax) throw damaged('an extended header is too long')
+      } else if (entry.sizeBytes > extensionBytesMax) throw damagedArchiveError('an extended header is too long')
       else if (flag !== 'g') extend(extended, flag, (await source.readExactly(entry.sizeBytes)).toString('latin1'))
       for await (const _skipped of source.upTo(end));
     }
@@ -66,7 +66,7 @@ function entryOf(block: Buffer, flag: string, extended: ReadonlyMap<string, stri
   const number = (key: string, at: number, length: number): number => {
     const value = extended.has(key) ? Number(extended.get(key)) : numberIn(block.subarray(at, at + length))
     if (key === 'mtime') return value || 0
-    if (!Number.isSafeInteger(value) || value < 0) throw damaged(`a header has no valid ${key}`)
+    if (!Number.isSafeInteger(value) || value < 0) throw damagedArchiveError(`a header has no valid ${key}`)
     return value
   }
   const prefix = text(257, 6) === 'ustar' ? text(345, 155) : ''
@@ -97,7 +97,7 @@ async function oldMapOf(header: Buffer, source: Source): Promise<readonly number
     for (let at = from; at < to && block[at] !== 0; at += 12) map.push(numberIn(block.subarray(at, at + 12)))
     if (block[to] === 0) return map
   }
-  throw damaged('a sparse file has too many extents')
+  throw damagedArchiveError('a sparse file has too many extents')
 }
 
 /** The content begins with decimal lines: the number of extents, then their positions and sizes. */
@@ -107,7 +107,8 @@ async function newMapOf(extended: ReadonlyMap<string, string>, source: Source): 
     const lines = (rest + untilNul((await source.readExactly(blockBytes)).toString('latin1'))).split('\n')
     rest = lines.pop() ?? ''
     numbers.push(...lines.map(Number))
-    if (lines.length === 0 || !((numbers[0] ?? 0) <= extentsMax)) throw damaged('the map of a sparse file is malformed')
+    if (lines.length === 0 || !((numbers[0] ?? 0) <= extentsMax))
+      throw damagedArchiveError('the map of a sparse file is malformed')
   }
   return [Number(extended.get('GNU.sparse.realsize')), ...numbers.slice(1)]
 }
@@ -123,7 +124,7 @@ function sparseOf([sizeBytes = 0, ...numbers]: readonly number[], storedBytes: n
     extents.push([at, bytes])
   }
   if (sum !== storedBytes || !Number.isSafeInteger(sizeBytes) || end > sizeBytes)
-    throw damaged('the map of a sparse file is malformed')
+    throw damagedArchiveError('the map of a sparse file is malformed')
   return { sizeBytes, extents }
 }
 
@@ -136,7 +137,7 @@ function numberIn(field: Buffer): number {
 
 function checkSum(block: Buffer): void {
   const sum = block.reduce((total, byte, at) => total + (at >= 148 && at < 156 ? 32 : byte), 0)
-  if (sum !== numberIn(block.subarray(148, 156))) throw damaged('a header has a wrong checksum')
+  if (sum !== numberIn(block.subarray(148, 156))) throw damagedArchiveError('a header has a wrong checksum')
 }
 
 const sparseKeys = ['GNU.sparse.name', 'GNU.sparse.realsize', 'GNU.sparse.size']
@@ -147,7 +148,7 @@ function extend(extended: Map<string, string>, flag: string, text: string): void
   for (let at = 0; flag === 'x' && at < text.length; ) {
     const length = Number.parseInt(text.slice(at, at + 8), 10)
     const [, key = '', value] = /^\d+ ([^=]*)=(.*)\n$/s.exec(text.slice(at, at + Math.max(0, length))) ?? []
-    if (value === undefined) throw damaged('an extended header is malformed')
+    if (value === undefined) throw damagedArchiveError('an extended header is malformed')
     if (usedKeys.has(key)) extended.set(key, value)
     const mask = maskOfRecord(key, value)
     if (mask !== undefined) extended.set('mask', String(mask & Number(extended.get('mask') ?? mask)))
@@ -160,7 +161,7 @@ function untilNul(text: string): string {
   return end < 0 ? text : text.slice(0, end)
 }
 
-export function damaged(reason: string): SkeinError {
+export function damagedArchiveError(reason: string): SkeinError {
   return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `the archive is damaged: ${reason}`, { path: 'archive' })
 }
 
@@ -177,7 +178,7 @@ class Source {
     while (this.position < position) {
       if (this.#buffered.length === 0) {
         const { done, value } = await this.#chunks.next()
-        if (done) throw damaged('it ends too early')
+        if (done) throw damagedArchiveError('it ends too early')
         this.#buffered = Buffer.from(value.buffer, value.byteOffset, value.byteLength)
       }
       const part = this.#buffered.subarray(0, position - this.position)
@@ -196,7 +197,7 @@ class Source {
   /** Zeros in the place of a header look like the archive's end. */
   async drain(): Promise<void> {
     for (let rest: Uint8Array | undefined = this.#buffered; rest !== undefined; rest = (await this.#chunks.next()).value)
-      if (rest.some(Boolean)) throw damaged(`it goes on after an empty block at byte ${this.position - blockBytes}`)
+      if (rest.some(Boolean)) throw damagedArchiveError(`it goes on after an empty block at byte ${this.position - blockBytes}`)
   }
 
   async close(): Promise<void> {

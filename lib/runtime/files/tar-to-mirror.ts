@@ -2,18 +2,18 @@
 import { laidOut, seenPathOf } from './import-layout.js'
 import { attributesWarning, namedMax } from './mirror/attributes.js'
 import {
-  type Change,
-  type Destination,
   displayPath,
   type Entry,
+  type ImportDestination,
   isAtOrBelow,
+  type MirrorChange,
   mirrorBlockBytes,
   PermanentMirrorError,
   parentOf,
   zeroBlock,
 } from './mirror/changes.js'
 import type { RemoteIndex } from './mirror/remote-index.js'
-import { verified } from './tar-checksum.js'
+import { verifyTarChecksum } from './tar-checksum.js'
 import { type ReadEntry, readTar } from './tar-reader.js'
 
 /** As in Linux. */
@@ -22,7 +22,7 @@ const pathBytesMax = 4_000
 
 interface ImportRules {
   readonly allowsOutsideLinks: boolean
-  readonly destination?: Destination
+  readonly destination?: ImportDestination
   readonly onWarning?: ((text: string) => void) | undefined
 }
 
@@ -32,13 +32,13 @@ const unlisted = { mode: 0o755, uid: 0, gid: 0 }
 /** @throws {PermanentMirrorError}, and what `readTar` throws */
 export async function* changesOfTar(
   archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-  remote: Pick<RemoteIndex, 'key' | 'enter' | 'block'> & { end(totalBytes: number): Iterable<Change> },
+  remote: Pick<RemoteIndex, 'key' | 'enter' | 'block'> & { end(totalBytes: number): Iterable<MirrorChange> },
   { allowsOutsideLinks, destination = { isSent: false }, onWarning }: ImportRules,
-): AsyncGenerator<Change> {
+): AsyncGenerator<MirrorChange> {
   const seenPath = seenPathOf(destination)
   const directories = new Set<string>()
   const links = new Map<string, string>()
-  function* parents(path: string, of: Entry): Generator<Change> {
+  function* parents(path: string, of: Entry): Generator<MirrorChange> {
     if (path === '' || directories.has(path)) return
     if (links.has(path))
       throw new PermanentMirrorError(
@@ -85,7 +85,7 @@ export async function* changesOfTar(
 }
 
 async function* itemsOf(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) {
-  for await (const read of readTar(verified(archive))) yield { entry: entryOf(read), read }
+  for await (const read of readTar(verifyTarChecksum(archive))) yield { entry: entryOf(read), read }
 }
 
 function entryOf({ path, type, link, mode, mask = mode, uid, gid, modifiedMs, sizeBytes, sparse, isPipe }: ReadEntry): Entry {

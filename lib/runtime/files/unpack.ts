@@ -12,7 +12,7 @@ const bufferedBytesMax = 256 * 1024
  * Creates `dir`. The peer's user owns everything, and may enter and empty every directory. The caller removes `dir` after a failure.
  * @throws {SkeinError} ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_BAD_MESSAGE; and the errors of the disk
  */
-export async function unpack(chunks: AsyncIterable<Uint8Array>, dir: string): Promise<void> {
+export async function unpackFolder(chunks: AsyncIterable<Uint8Array>, dir: string): Promise<void> {
   const links: { readonly link: Buffer; readonly file: Buffer }[] = []
   const writes: Promise<void>[] = []
   try {

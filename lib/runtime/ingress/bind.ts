@@ -5,17 +5,17 @@ import { createServer, isIPv4, type Server } from 'node:net'
 import { messageOf } from '../../base/errors.js'
 import { driverPhrases } from '../../model/legacy-text/tasks.js'
 import { formatClaim, type PortClaim } from '../../model/traffic/port.js'
-import type { Handle } from './handles.js'
+import type { SocketHandle } from './handles.js'
 
 /** Connections start paused and may be half open. @param inherited A socket that is bound already. */
-export async function bindTcp({ port, address }: PortClaim, inherited?: Handle): Promise<Server> {
+export async function bindTcp({ port, address }: PortClaim, inherited?: SocketHandle): Promise<Server> {
   const keepAlive = { keepAlive: true, keepAliveInitialDelay: 60_000 }
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true, ...keepAlive })
   await once(server.listen(inherited ?? { port, host: address, exclusive: true }, 4_096), 'listening')
   return server
 }
 
-export async function bindUdp(claim: PortClaim, inherited?: Handle): Promise<UdpSocket> {
+export async function bindUdp(claim: PortClaim, inherited?: SocketHandle): Promise<UdpSocket> {
   const { port, address = '::' } = claim
   const own: { family?: string } = {}
   inherited?.getsockname?.(own)

@@ -2,12 +2,12 @@
 import { Socket } from 'node:net'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { messageOf } from '../../base/errors.js'
-import { type Handle, isHandle } from './handles.js'
+import { isHandle, type SocketHandle } from './handles.js'
 
 type Method = (...args: never[]) => unknown
 
 /** Calls a method of the other side. Arguments and results are cloned. As the last argument, a socket is moved and a handle shared. */
-export type Call<Remote> = <Name extends keyof Remote & string>(
+export type RemoteCall<Remote> = <Name extends keyof Remote & string>(
   method: Name,
   ...args: Parameters<Extract<Remote[Name], Method>>
 ) => Promise<Remote[Name] extends (...args: never[]) => infer Result ? Awaited<Result> : never>
@@ -17,12 +17,12 @@ type Message =
   | { readonly id: number; readonly result?: unknown; readonly error?: string }
 
 /** A child process, `process` within the child, or a `SocketPort`. */
-export interface Port extends NodeJS.EventEmitter {
-  send(message: Message, attached: Socket | Handle | undefined, sent: (error: Error | null) => void): unknown
+export interface IpcPort extends NodeJS.EventEmitter {
+  send(message: Message, attached: Socket | SocketHandle | undefined, sent: (error: Error | null) => void): unknown
 }
 
 /** Calls an object of this process. */
-export function callOn<Remote>(local: (method: string) => Remote | Promise<Remote>): Call<Remote> {
+export function callOn<Remote>(local: (method: string) => Remote | Promise<Remote>): RemoteCall<Remote> {
   return async (method, ...args) => {
     const target = await local(method)
     return (await Reflect.apply(target[method] as Method, target, args)) as never
@@ -30,12 +30,12 @@ export function callOn<Remote>(local: (method: string) => Remote | Promise<Remot
 }
 
 /** Serves the methods of `local` on the port, and returns the way to call the other side. */
-export function openChannel<Remote>(port: Port, local: (method: string) => object): Call<Remote> {
+export function openChannel<Remote>(port: IpcPort, local: (method: string) => object): RemoteCall<Remote> {
   const waiting = new Map<number, Deferred<unknown>>()
   const serve = callOn(local) as (method: string, ...args: unknown[]) => Promise<unknown>
   const respond = (message: Message): unknown => port.send(message, undefined, () => undefined) // fails only if the caller is gone
   let lastId = 0
-  port.on('message', (message: Message, attached?: Socket | Handle) => {
+  port.on('message', (message: Message, attached?: Socket | SocketHandle) => {
     const { id } = message
     if ('method' in message) {
       serve(message.method, ...message.args, attached).then(
@@ -52,7 +52,7 @@ export function openChannel<Remote>(port: Port, local: (method: string) => objec
   return async (method, ...input) => {
     const args: unknown[] = input
     const socket = args.at(-1) instanceof Socket ? (args.pop() as Socket) : undefined
-    const handle = isHandle(args.at(-1)) ? (args.pop() as Handle) : undefined
+    const handle = isHandle(args.at(-1)) ? (args.pop() as SocketHandle) : undefined
     // Node would make the socket's server ask the child before it closes, and that question fails once the child is gone.
     if (socket !== undefined) Object.assign(socket, { server: null })
     const [id, outcome] = [++lastId, deferred<unknown>()]

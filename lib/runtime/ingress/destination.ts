@@ -1,20 +1,20 @@
 /** Where a connection shall go. Apps and proxies both name destinations. */
 import type { Duplex } from 'node:stream'
 import type { CatalogService, ServiceVariable } from '../../model/traffic/catalog.js'
-import { type Choice, findPort, type PortRef } from '../discovery/index.js'
+import { type BalancerRequest, findPort, type PortRef } from '../discovery/index.js'
 
 /**
  * What a connection carries. With `http`, the node that took the request closes the connection when it is no longer needed.
  * `session` is TCP from a task or an app that called the service by name: mostly a pool or a subscription, which reconnects.
  */
-export type Carries = 'tcp' | 'session' | 'http'
+export type TrafficKind = 'tcp' | 'session' | 'http'
 
-export interface Destination extends Choice {
+export interface ServiceDestination extends BalancerRequest {
   readonly port: PortRef
   /** Replaces `port` for the chosen task, whose version may listen elsewhere. Called after `reuse`. */
   chosenPort?(): PortRef
   /** Default 'tcp'. */
-  readonly carries?: Carries
+  readonly carries?: TrafficKind
   /** The dialling node becomes `near`. */
   readonly prefersLocal?: boolean
   /** Connect to this task only, by id. */
@@ -34,6 +34,6 @@ export interface LocalAddress extends Pick<ServiceVariable, 'namespace' | 'servi
 }
 
 /** A port of a service, balanced as the service declares for that port. */
-export function destinationAt({ id, ports }: CatalogService, port: PortRef): Destination {
+export function destinationAt({ id, ports }: CatalogService, port: PortRef): ServiceDestination {
   return { service: id, port, balance: findPort(ports, port)?.balance }
 }

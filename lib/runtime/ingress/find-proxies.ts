@@ -3,14 +3,14 @@ import { once } from 'node:events'
 import { readFileSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { openChannel } from './channel.js'
-import { Carrier } from './handles.js'
-import type { Greeting, ProxyCalls } from './proxy/lifetime.js'
+import { HandleCarrier } from './handles.js'
+import type { ProxyCalls, ProxyGreeting } from './proxy/lifetime.js'
 import { SocketDir } from './socket-dir.js'
 import { SocketPort } from './socket-port.js'
 import type { StartedProxy } from './start-proxy.js'
 
 export interface FoundProxy extends StartedProxy {
-  readonly greeting: Greeting
+  readonly greeting: ProxyGreeting
 }
 
 /** As long as the watchdog waits. A proxy that is silent for longer is frozen, and would keep its ports for ever. */
@@ -39,7 +39,7 @@ export async function persistentProxiesOf(
 }
 
 async function reach(path: string, pid: number, local: object): Promise<FoundProxy | undefined> {
-  const carrier = Carrier.connect(path)
+  const carrier = HandleCarrier.connect(path)
   try {
     await once(carrier.socket, 'connect')
   } catch (error) {

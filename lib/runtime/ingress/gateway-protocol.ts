@@ -1,7 +1,7 @@
 /** How an app asks its node's proxy for a connection to a task: one line of JSON each way, then the task's own bytes. */
 import type { Socket } from 'node:net'
 import { holdMsMax } from '../../model/traffic/http-route.js'
-import type { Destination } from './destination.js'
+import type { ServiceDestination } from './destination.js'
 
 /** A port of 127.0.0.1. The token keeps the host's other users out. */
 export interface Gateway {
@@ -11,7 +11,7 @@ export interface Gateway {
 
 export interface GatewayRequest {
   readonly token: string
-  readonly to: Destination
+  readonly to: ServiceDestination
   /** The id of the task to try first. */
   readonly preferred: string | undefined
 }

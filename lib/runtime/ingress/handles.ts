@@ -5,7 +5,7 @@
 import type { Socket as UdpSocket } from 'node:dgram'
 import { type Server, Socket } from 'node:net'
 
-export interface Handle {
+export interface SocketHandle {
   readonly fd: number
   close(): void
   getsockname?(out: { family?: string }): number
@@ -13,36 +13,36 @@ export interface Handle {
   recvStop?(): number
 }
 
-interface Pipe extends Handle {
+interface Pipe extends SocketHandle {
   open(fd: number): number
   /** Node 24 passes no request, and gets one back if the write needs it. */
-  writeBuffer(request: { handle: Handle } | null, data: Buffer, attached?: Handle): unknown
+  writeBuffer(request: { handle: SocketHandle } | null, data: Buffer, attached?: SocketHandle): unknown
 }
 
 /** libuv's type of a pipe that can carry handles. */
 const ipcPipe = 2
 
-export function handleOf(socket: Server | Socket | UdpSocket): Handle {
+export function handleOf(socket: Server | Socket | UdpSocket): SocketHandle {
   const state = Object.getOwnPropertySymbols(socket).find(({ description }) => description === 'state symbol')
   return 'send' in socket ? Reflect.get(socket, state ?? '').handle : Reflect.get(socket, '_handle')
 }
 
 /** True for the handle of a TCP or UDP socket. */
-export function isHandle(value: unknown): value is Handle {
-  return typeof (value as Handle | undefined)?.getsockname === 'function'
+export function isHandle(value: unknown): value is SocketHandle {
+  return typeof (value as SocketHandle | undefined)?.getsockname === 'function'
 }
 
 /** The socket does not read until it is resumed. */
-export function socketOver(handle: Handle): Socket {
+export function socketOver(handle: SocketHandle): Socket {
   return new Socket({ handle, readable: true, writable: true, pauseOnCreate: true } as object)
 }
 
 /** A Unix socket whose writes can carry handles. */
-export class Carrier {
+export class HandleCarrier {
   readonly socket: Socket
   /** In the order of arrival. A handle arrives with the first byte of its write. */
-  readonly received: Handle[] = []
-  readonly #attached = new WeakMap<Buffer, Handle>()
+  readonly received: SocketHandle[] = []
+  readonly #attached = new WeakMap<Buffer, SocketHandle>()
 
   private constructor(pipe: Pipe) {
     const write = pipe.writeBuffer.bind(pipe)
@@ -51,29 +51,29 @@ export class Carrier {
       if (request !== null) request.handle = pipe // Node has put the attached handle here, but finds the socket by this field
       return result
     }
-    Object.defineProperty(pipe, 'pendingHandle', { set: (handle: Handle) => this.received.push(handle) })
+    Object.defineProperty(pipe, 'pendingHandle', { set: (handle: SocketHandle) => this.received.push(handle) })
     // A batch of writes would bypass `writeBuffer`.
     this.socket = Object.assign(socketOver(pipe), { _writev: undefined })
   }
 
   /** The socket emits `connect` or `error`. */
-  static connect(path: string): Carrier {
+  static connect(path: string): HandleCarrier {
     const model = new Socket().on('error', () => undefined).connect({ path: '/' })
-    const carrier = new Carrier(pipeLike(model))
+    const carrier = new HandleCarrier(pipeLike(model))
     model.destroy()
     carrier.socket.connect({ path })
     return carrier
   }
 
   /** @param accepted A socket that has never read. It shares its descriptor with the carrier, so it must never be closed. */
-  static over(accepted: Socket): Carrier {
+  static over(accepted: Socket): HandleCarrier {
     const pipe = pipeLike(accepted.unref())
     const code = pipe.open(handleOf(accepted).fd)
     if (code !== 0) throw new Error(`a local socket cannot be opened: error ${code}`)
-    return new Carrier(pipe)
+    return new HandleCarrier(pipe)
   }
 
-  write(data: Buffer, attached: Handle | undefined, written: (error?: Error | null) => void): void {
+  write(data: Buffer, attached: SocketHandle | undefined, written: (error?: Error | null) => void): void {
     if (attached !== undefined) this.#attached.set(data, attached)
     this.socket.write(data, written)
   }

@@ -1,7 +1,7 @@
 /** What a proxy needs to know about the other nodes. Pure. */
 import { type HostPort, parseHostPort } from '../../base/host-port.js'
 
-export interface Member {
+export interface NodeMember {
   readonly id: string
   /** host:port, or '' for a peer that only dials out. Undefined while unknown. */
   readonly address: string | undefined
@@ -27,7 +27,7 @@ export interface Undiallable {
 
 export function otherNodesOf(
   self: { readonly id: string; readonly address: string; readonly undiallable?: Undiallable | undefined },
-  members: readonly Member[],
+  members: readonly NodeMember[],
   publishAddress?: string,
 ): OtherNodes {
   const others = members.filter(({ id }) => id !== self.id).map((each) => ({ ...each, address: each.address ?? '' }))

@@ -2,19 +2,19 @@
 import { EventEmitter } from 'node:events'
 import { Socket } from 'node:net'
 import { deserialize, serialize } from 'node:v8'
-import type { Port } from './channel.js'
-import { type Carrier, type Handle, handleOf, socketOver } from './handles.js'
+import type { IpcPort } from './channel.js'
+import { type HandleCarrier, handleOf, type SocketHandle, socketOver } from './handles.js'
 
 /** Far above the largest catalog. */
 const messageBytesMax = 256 * 1024 ** 2
 
 /** Emits `message`, and `disconnect` once. Peers and proxies of different releases meet here, so the format must stay. */
-export class SocketPort extends EventEmitter implements Port {
-  readonly #carrier: Carrier
+export class SocketPort extends EventEmitter implements IpcPort {
+  readonly #carrier: HandleCarrier
   #chunks: Buffer[] = []
   #missingBytes = 4
 
-  constructor(carrier: Carrier) {
+  constructor(carrier: HandleCarrier) {
     super()
     this.#carrier = carrier
     carrier.socket
@@ -27,7 +27,7 @@ export class SocketPort extends EventEmitter implements Port {
       .resume()
   }
 
-  send(message: unknown, attached: Socket | Handle | undefined, sent: (error: Error | null) => void): void {
+  send(message: unknown, attached: Socket | SocketHandle | undefined, sent: (error: Error | null) => void): void {
     const body = serialize([message, attached && (attached instanceof Socket ? 'socket' : 'handle')])
     const head = Buffer.alloc(4)
     head.writeUInt32BE(body.length)

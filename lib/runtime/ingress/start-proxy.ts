@@ -5,7 +5,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { deferred } from '../../base/async/deferred.js'
 import { hostShare } from '../drivers/host-share.js'
-import { type Call, callOn, openChannel, type Port } from './channel.js'
+import { callOn, type IpcPort, openChannel, type RemoteCall } from './channel.js'
 import { heapFlagsFor } from './heap-flags.js'
 import type { ProxyCalls } from './proxy/lifetime.js'
 import type { PeerCalls, ProxyIdentity } from './proxy/node-proxy.js'
@@ -13,7 +13,7 @@ import type { PeerCalls, ProxyIdentity } from './proxy/node-proxy.js'
 export interface StartedProxy {
   /** Undefined for a proxy in this process, which answers only the calls of `NodeProxy`. */
   readonly pid: number | undefined
-  readonly call: Call<ProxyCalls>
+  readonly call: RemoteCall<ProxyCalls>
   /** Resolves with the reason when the proxy has ended, or was left. */
   readonly ended: Promise<string>
   /** Closes all its sockets at once. */
@@ -48,7 +48,7 @@ export function startProxy(identity: ProxyIdentity, peer: PeerCalls, { isKept = 
     child.unref()
     ended.resolve('left running')
   }
-  const call = openChannel<ProxyCalls>(child as Port, () => peer)
+  const call = openChannel<ProxyCalls>(child as IpcPort, () => peer)
   return { pid: child.pid, call, ended: ended.promise, kill: () => void child.kill('SIGKILL'), leave }
 }
 

@@ -6,7 +6,7 @@ import { SkeinError } from '../../base/errors.js'
 import { boolean, bytes, object, optional } from '../../base/wire/decode.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 
-export interface Ticket {
+export interface TunnelTicket {
   /** The first bytes that the dialler sends. Valid once. */
   readonly id: Uint8Array
   /** The key of the tunnel. Absent if both nodes trust the network. */
@@ -18,7 +18,7 @@ export interface TicketsDeps {
   readonly clock: Clock
   readonly trustedNetwork: boolean
   /** Takes over the socket of a node that has shown its ticket. */
-  admit(node: string, ticket: Ticket, socket: Socket): void
+  admit(node: string, ticket: TunnelTicket, socket: Socket): void
 }
 
 const idBytes = 16
@@ -28,17 +28,17 @@ const deadlineMs = 5_000
 const readRequest = object({ trustedNetwork: boolean })
 const readTicket = object({ id: bytes, key: optional(bytes) })
 
-export class Tickets {
+export class TunnelTickets {
   readonly #deps: TicketsDeps
   /** At most one for each node. */
-  readonly #issued = new Map<string, Ticket & { readonly untilMs: number }>()
+  readonly #issued = new Map<string, TunnelTicket & { readonly untilMs: number }>()
 
   constructor(deps: TicketsDeps) {
     this.#deps = deps
   }
 
   /** Asks another node for a ticket. @throws {SkeinError} as `LinkPool.dial` and `Link.call` */
-  async fetch(node: string, address: string): Promise<Ticket> {
+  async fetch(node: string, address: string): Promise<TunnelTicket> {
     const { pool, trustedNetwork } = this.#deps
     const existing = pool.link(node)
     const link = existing ?? (await pool.dial(address, { deadlineMs, purpose: 'bulk' }))
@@ -54,7 +54,7 @@ export class Tickets {
   }
 
   /** Answers `fetch`. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-  issue(node: string, request: unknown): Ticket {
+  issue(node: string, request: unknown): TunnelTicket {
     const { pool, clock, trustedNetwork } = this.#deps
     const isPlain = readRequest(request, 'request').trustedNetwork && trustedNetwork
     const ticket = { id: randomBytes(idBytes), ...(!isPlain && { key: randomBytes(32) }) }

@@ -3,7 +3,7 @@ import type { Logger } from '../../base/logger.js'
 import type { RoutedReport } from '../../model/routed/plan.js'
 import type { EngineCalls } from '../drivers/engine-store.js'
 
-export type HostSurvey = EngineCalls['surveyNetworks'][1]
+export type HostNetworkSurvey = EngineCalls['surveyNetworks'][1]
 
 /** What routed networks need from their peer. */
 export interface RoutedDeps {
@@ -16,6 +16,6 @@ export interface RoutedDeps {
   preferredPort(): number
   /** The node's lasting X25519 key, 32 bytes. */
   privateKey(): Promise<Uint8Array>
-  survey(signal: AbortSignal): Promise<HostSurvey>
+  survey(signal: AbortSignal): Promise<HostNetworkSurvey>
   report(report: RoutedReport, signal: AbortSignal): Promise<unknown>
 }

@@ -5,7 +5,7 @@ import { isIP } from 'node:net'
 import { formatHostPort } from '../../base/host-port.js'
 import type { PlannedPeer } from '../../model/routed/plan.js'
 
-export class Endpoints {
+export class EndpointResolver {
   readonly #addresses = new Map<string, string>()
   readonly #pending = new Set<string>()
 

@@ -1,8 +1,8 @@
 /** Builds a node's report from the state of its device and its host. Pure. */
 
 import { type RoutedPlan, type RoutedReport, reportTextMax } from '../../model/routed/plan.js'
-import { overlaps, subnetOf } from '../../model/traffic/subnet.js'
-import type { HostSurvey } from './deps.js'
+import { subnetOf, subnetsOverlap } from '../../model/traffic/subnet.js'
+import type { HostNetworkSurvey } from './deps.js'
 
 export interface DeviceStatus extends Pick<RoutedReport, 'publicKey' | 'port' | 'obstacle' | 'unreachable'> {
   /** WireGuard has no peer or block that the plan lacks. */
@@ -10,7 +10,7 @@ export interface DeviceStatus extends Pick<RoutedReport, 'publicKey' | 'port' | 
 }
 
 /** @param survey Taken after the plan arrived. Undefined while the engine is away. */
-export function reportOf(plan: RoutedPlan, status: DeviceStatus, survey: HostSurvey | undefined): RoutedReport {
+export function reportOf(plan: RoutedPlan, status: DeviceStatus, survey: HostNetworkSurvey | undefined): RoutedReport {
   const { publicKey, port, obstacle, unreachable, matchesPlan } = status
   const { clashes = [], confirmed = 0 } = plan.recorded ?? {}
   const isConfirmed = matchesPlan && survey?.addresses.every((address) => ownsAddress(plan, address))
@@ -25,15 +25,15 @@ export function reportOf(plan: RoutedPlan, status: DeviceStatus, survey: HostSur
 }
 
 export function ownsAddress({ networks }: RoutedPlan, address: string): boolean {
-  return networks.some(({ blocks }) => blocks.some((block) => overlaps(subnetOf(block), subnetOf(`${address}/32`))))
+  return networks.some(({ blocks }) => blocks.some((block) => subnetsOverlap(subnetOf(block), subnetOf(`${address}/32`))))
 }
 
 /** A new bridge would cut the host off from the range that it overlaps. A bridge that exists already does no further harm. */
-export function clashesOf({ networks }: RoutedPlan, { ranges }: HostSurvey): RoutedReport['clashes'] {
+export function clashesOf({ networks }: RoutedPlan, { ranges }: HostNetworkSurvey): RoutedReport['clashes'] {
   const used = ranges.map((range) => ({ ...range, parsed: subnetOf(range.subnet) }))
   return networks.flatMap(({ id, subnet }) => {
     const wanted = subnetOf(subnet)
-    const clash = used.find(({ parsed }) => overlaps(parsed, wanted))
+    const clash = used.find(({ parsed }) => subnetsOverlap(parsed, wanted))
     if (clash === undefined || used.some(({ network }) => network === id)) return []
     const reason = `${subnet} overlaps ${clash.subnet}, which is used by ${clash.user}; remove that, or recreate the network with another subnet`
     return { network: id, why: reason.slice(0, reportTextMax) }

@@ -12,7 +12,7 @@ import type { NetworkRef } from '../../model/traffic/network.js'
 import { type Subnet, subnetOf } from '../../model/traffic/subnet.js'
 import type { ContainerRoutes, PreparedRoutes } from '../drivers/container-routes.js'
 import type { RoutedDeps } from './deps.js'
-import type { Router } from './router.js'
+import type { RouteReconciler } from './router.js'
 
 const planFile = 'routed.json'
 
@@ -22,7 +22,7 @@ export class RoutedNetworks implements ContainerRoutes {
   /** A slow disk must not delay a route. */
   readonly #writes = limitConcurrency(1)
   #plan: RoutedPlan | undefined
-  #router: Router | undefined
+  #router: RouteReconciler | undefined
   #isStopped = false
 
   constructor(deps: RoutedDeps) {
@@ -75,7 +75,7 @@ export class RoutedNetworks implements ContainerRoutes {
 
   async #follow(plan: RoutedPlan, source: 'stored' | 'current'): Promise<void> {
     if (source === 'stored') this.#plan = plan
-    this.#router ??= new (await import('./router.js')).Router(this.#deps)
+    this.#router ??= new (await import('./router.js')).RouteReconciler(this.#deps)
     this.#router.follow(plan, source)
   }
 

@@ -7,13 +7,13 @@ import { messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { PlannedPeer, RoutedPlan } from '../../model/routed/plan.js'
 import type { NetworkRef } from '../../model/traffic/network.js'
-import { overlaps, subnetOf } from '../../model/traffic/subnet.js'
+import { subnetOf, subnetsOverlap } from '../../model/traffic/subnet.js'
 import type { PreparedRoutes } from '../drivers/container-routes.js'
-import type { HostSurvey, RoutedDeps } from './deps.js'
+import type { HostNetworkSurvey, RoutedDeps } from './deps.js'
 import { publicKeyOf, WireGuardDevice } from './device.js'
-import { Endpoints } from './endpoints.js'
+import { EndpointResolver } from './endpoints.js'
 import { clashesOf, ownsAddress, reportOf } from './report.js'
-import { keepaliveEveryMs, removalsOf, silentMs, Tunnels } from './tunnels.js'
+import { keepaliveEveryMs, removalsOf, silentMs, WireGuardPeers } from './tunnels.js'
 
 /** Rules that a reload of the host's firewall has removed are back within this time. */
 const repairEveryMs = 4_000
@@ -24,11 +24,11 @@ const connectMaxMs = silentMs + 5_000
 /** A new route or engine network that clashes is reported within this time. Each task is also checked before it is created. */
 const surveyEveryMs = 10_000
 
-export class Router {
+export class RouteReconciler {
   readonly #deps: RoutedDeps
   readonly #device: WireGuardDevice
-  readonly #tunnels = new Tunnels()
-  readonly #endpoints = new Endpoints()
+  readonly #tunnels = new WireGuardPeers()
+  readonly #endpoints = new EndpointResolver()
   readonly #stopping = new AbortController()
   #plan: RoutedPlan = { revision: 0, networks: [], peers: [] }
   /** The plan comes from the leader, and not from the disk. */
@@ -41,7 +41,7 @@ export class Router {
   #keepaliveAtMs = 0
   #port: number | undefined
   #blocker = ''
-  #survey: { readonly plan: RoutedPlan; readonly atMs: number; readonly host: HostSurvey | undefined } | undefined
+  #survey: { readonly plan: RoutedPlan; readonly atMs: number; readonly host: HostNetworkSurvey | undefined } | undefined
   #reporting: Promise<void> | undefined
   #waitingContainers = 0
 
@@ -86,7 +86,7 @@ export class Router {
     const subnets = networks.flatMap(({ routed }) => (routed ? subnetOf(routed.subnet) : []))
     const isUndecided = (peer: PlannedPeer): boolean =>
       peer.isReady &&
-      peer.blocks.some((block) => subnets.some((subnet) => overlaps(subnetOf(block), subnet))) &&
+      peer.blocks.some((block) => subnets.some((subnet) => subnetsOverlap(subnetOf(block), subnet))) &&
       !this.#tunnels.wasHeardSince(peer, sinceMs) &&
       !this.#plan.recorded?.unreachable.includes(peer.node)
     const untilMs = clock.now() + connectMaxMs

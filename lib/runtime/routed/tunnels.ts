@@ -56,7 +56,7 @@ interface Tunnel {
   restartedMs: number
 }
 
-export class Tunnels {
+export class WireGuardPeers {
   /** By public key. */
   readonly #tunnels = new Map<string, Tunnel>()
 

@@ -4,7 +4,7 @@ import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { systemClock } from '../../../lib/base/system.js'
 import { sessionStore } from '../../../lib/frontends/adapters/express-session.js'
-import { Switchboard } from '../../../lib/overlay/transport/index.js'
+import { MemoryNetwork } from '../../../lib/overlay/transport/index.js'
 import { found, realNetwork } from '../test-nodes.js'
 import { visit } from './adapters/sessions.js'
 import { serve } from './adapters/support.js'
@@ -13,7 +13,7 @@ t.test(
   '500 logins follow their redirect to another instance, with 20 ms between the managers',
   { timeout: 240_000 },
   async (t) => {
-    const switchboard = new Switchboard(systemClock)
+    const switchboard = new MemoryNetwork(systemClock)
     const slowNetwork = {
       ...realNetwork(systemClock),
       transport: switchboard.host('127.0.0.1'),

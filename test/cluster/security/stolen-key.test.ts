@@ -5,7 +5,7 @@ import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { joinCluster, requestCredential } from '../../../lib/control/client/connection/join-requests.js'
 import { connect, isSkeinError, type Peer, SkeinError } from '../../../lib/index.js'
 import { type Link, LinkPool } from '../../../lib/overlay/transport/index.js'
-import { methods } from '../../../lib/protocol/contract/authorize.js'
+import { linkMethods } from '../../../lib/protocol/contract/authorize.js'
 import {
   Credentials,
   type CredentialsState,
@@ -61,13 +61,13 @@ async function rejectedMethods(link: Link, role: LinkRole): Promise<string[]> {
     const error = await link.call(method, { no: 'sense' }, { deadlineMs: 20_000 }).catch((error: unknown) => error)
     return isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.verb === method && error.detail.role === role
   }
-  const names = [...methods.keys()]
+  const names = [...linkMethods.keys()]
   const responses = await Promise.all(names.map(isRejected))
   return names.filter((_method, at) => responses[at])
 }
 
 const beyond = (role: LinkRole): string[] =>
-  [...methods.keys()].filter((method) => methods.get(method)?.scopes[role] === undefined)
+  [...linkMethods.keys()].filter((method) => linkMethods.get(method)?.scopes[role] === undefined)
 
 t.test(
   'over a raw link every certificate reaches the methods of its row, and no other, at every manager and worker',
@@ -174,7 +174,7 @@ t.test('a listener with a stolen worker key never receives a join token', async 
     heard.push(messages[0])
     throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'ask a manager', { leader: undefined, address: manager.address })
   }
-  const handlers = new Map<string, () => Promise<unknown>>([...methods.keys()].map((method) => [method, ear]))
+  const handlers = new Map<string, () => Promise<unknown>>([...linkMethods.keys()].map((method) => [method, ear]))
   handlers.set('join.managers', async () => [manager.address])
   const host = { node: thiefId, credentials, admit: () => undefined, handlers, onRaftFrame: () => undefined }
   const trap = await LinkPool.listen(host, { clock: systemClock, random: systemRandom, listen: '127.0.0.1:0' })

@@ -3,7 +3,7 @@ import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
 import { foundCluster } from '../../../lib/frontends/cli/demo/scenario.js'
 import { type Endpoint, inlineDriver, type Peer } from '../../../lib/index.js'
-import { everybody, LinkFaults } from '../../../lib/overlay/transport/index.js'
+import { anyPeer, LinkFaults } from '../../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../../lib/peer/index.js'
 import { openFleet } from '../../support/fleet.js'
 import { eventually, freshDir, startPeer } from '../support.js'
@@ -116,9 +116,9 @@ t.test(
     t.same(new Set(w1.endpoints.list().map(({ networks }) => networks.join())), new Set(['default']))
     const usable = (): number => w1.endpoints.list({ service: 'web' }).filter(({ eligible }) => eligible).length
 
-    faults.set(everybody, 'silent')
+    faults.set(anyPeer, 'silent')
     await eventually('one is not to be used', async () => usable() === 1)
-    faults.heal(everybody)
+    faults.heal(anyPeer)
     await eventually('both again', async () => usable() === 2)
 
     const before = w2.endpoints.list({ service: 'web' }).filter(({ node }) => node === w2.id)

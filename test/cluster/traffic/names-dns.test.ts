@@ -7,9 +7,9 @@ import dns from 'dns-packet'
 import fc from 'fast-check'
 import t from 'tap'
 import { bindTcp, bindUdp } from '../../../lib/runtime/ingress/bind.js'
-import { Counters } from '../../../lib/runtime/ingress/proxy/counters.js'
+import { IngressCounters } from '../../../lib/runtime/ingress/proxy/counters.js'
 import { encodeDnsAnswer, readQuery } from '../../../lib/runtime/ingress/proxy/names/dns-messages.js'
-import { DnsServer, type Zone } from '../../../lib/runtime/ingress/proxy/names/dns-server.js'
+import { DnsServer, type DnsZone } from '../../../lib/runtime/ingress/proxy/names/dns-server.js'
 import { OriginalPorts } from '../../../lib/runtime/ingress/proxy/names/original-port.js'
 import { freePort } from '../../support/ports.js'
 
@@ -17,8 +17,8 @@ const host = '127.0.0.1'
 const many = Array.from({ length: 200 }, (_, at) => `10.0.0.${at}`)
 const query = dns.encode({ id: 7, questions: [{ type: 'A', name: 'Web' }] })
 
-async function serve(resolve: Zone['resolve']) {
-  const [port, counters] = [await freePort(), new Counters()]
+async function serve(resolve: DnsZone['resolve']) {
+  const [port, counters] = [await freePort(), new IngressCounters()]
   const server = new DnsServer({ resolve, waitFor: () => undefined }, counters)
   const [udp, tcp] = [
     await bindUdp({ protocol: 'udp', address: host, port }),

@@ -8,10 +8,10 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
 import type { Assignments, ManagerAddress, SessionHello } from '../../../lib/protocol/contract/peers/session.js'
 import {
+  type GossipTableView,
   managersScope,
-  type Rows,
   readTaskRow,
-  type TaskRow,
+  type TaskStatusRow,
   taskTable,
 } from '../../../lib/protocol/contract/peers/worker-rows.js'
 import type { Store } from '../../../lib/protocol/store/store.js'
@@ -24,7 +24,7 @@ const never = new AbortController().signal
 
 async function setUp(
   membership?: MembershipView,
-  rows?: Rows<TaskRow>,
+  rows?: GossipTableView<TaskStatusRow>,
   found: DialResult = 'refused',
   confirm?: () => Promise<void>,
 ) {

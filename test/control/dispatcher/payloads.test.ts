@@ -2,7 +2,7 @@ import t from 'tap'
 import { AssignmentFeed } from '../../../lib/control/dispatcher/assignments.js'
 import type { AssignedPayload, Assignments } from '../../../lib/protocol/contract/peers/session.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
-import type { View } from '../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../lib/protocol/store/view.js'
 import { node, openHarness } from '../../protocol/store/harness.js'
 
 const here = 'node00000001'
@@ -40,7 +40,10 @@ async function setUp() {
 const sizeOf = (payloads: readonly AssignedPayload[]): number => payloads.reduce((sum, { data }) => sum + (data?.length ?? 0), 0)
 
 /** Collects all payload pieces that a new stream delivers. */
-function allOf(feed: AssignmentFeed, view: View): { readonly secrets: AssignedPayload[]; readonly configs: AssignedPayload[] } {
+function allOf(
+  feed: AssignmentFeed,
+  view: StoreView,
+): { readonly secrets: AssignedPayload[]; readonly configs: AssignedPayload[] } {
   const all: { readonly secrets: AssignedPayload[]; readonly configs: AssignedPayload[] } = { secrets: [], configs: [] }
   for (let next: Assignments | undefined = feed.complete(view, []); next !== undefined; next = feed.difference(view, [])) {
     all.secrets.push(...(next.secrets ?? []))

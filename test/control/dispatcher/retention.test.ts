@@ -3,7 +3,7 @@ import { retentionOf } from '../../../lib/control/dispatcher/retention.js'
 import { newContainerNotes, routedContainerWarnings } from '../../../lib/features/stacks/mode/new-containers.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import type { Service, ServiceSpec } from '../../../lib/model/spec/service.js'
-import type { View } from '../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../lib/protocol/store/view.js'
 
 const specOf = (version: number, task = {}, more = {}): ServiceSpec => ({
   name: 'db',
@@ -23,7 +23,7 @@ function retentionWith(service: object, input: readonly object[]) {
     tasksOfSlot: (_id: string, slot: number) => tasks.filter((task) => task.slot === slot),
   }
   const record = { id: 'db', spec: specOf(2), specVersion: 2, kept: [{ specVersion: 1 }], rollout: { phase: 'completed' } }
-  return retentionOf(view as unknown as View, { ...record, ...service } as unknown as Service)
+  return retentionOf(view as unknown as StoreView, { ...record, ...service } as unknown as Service)
 }
 
 const stopped = { desired: 'shutdown', observed: 'shutdown', exitCode: 0 }

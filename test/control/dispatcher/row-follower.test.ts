@@ -1,8 +1,8 @@
 import t from 'tap'
 import { followRows } from '../../../lib/control/dispatcher/row-follower.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import type { Rows, TaskRow } from '../../../lib/protocol/contract/peers/worker-rows.js'
-import type { View } from '../../../lib/protocol/store/view.js'
+import type { GossipTableView, TaskStatusRow } from '../../../lib/protocol/contract/peers/worker-rows.js'
+import type { StoreView } from '../../../lib/protocol/store/view.js'
 
 const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
@@ -21,13 +21,13 @@ t.test('after a failed proposal the old watch is closed and a new watch starts',
         watching.now--
       }
     },
-  } as unknown as Rows<TaskRow>
+  } as unknown as GossipTableView<TaskStatusRow>
   const term = new AbortController()
   let failures = 50
   const record = async (): Promise<void> => {
     if (failures-- > 0) throw new Error('busy')
   }
-  const ended = followRows({ rows, clock, view: () => ({}) as View, record }, term.signal)
+  const ended = followRows({ rows, clock, view: () => ({}) as StoreView, record }, term.signal)
   for (let second = 0; second < 60; second++) {
     await tick()
     clock.advance(1_000)

@@ -11,7 +11,7 @@ import { openReplica, type ReplicaOptions, type StoreReplica } from '../../../li
 import { makeSealKey } from '../../../lib/protocol/security/index.js'
 import { snapshotChunks } from '../../../lib/protocol/store/index.js'
 import type { Tables } from '../../../lib/protocol/store/tables.js'
-import { TaskDb, type TaskRow } from '../../../lib/runtime/agent/stored/task-db.js'
+import { type StoredTask, TaskDb } from '../../../lib/runtime/agent/stored/task-db.js'
 import { found, node, put, service } from '../../protocol/store/harness.js'
 import { aTask } from '../../runtime/agent/fakes.js'
 
@@ -21,7 +21,7 @@ const dataKey = makeSealKey()
 interface Opened extends StoreReplica {
   readonly storage: LevelStorage
   readonly tasks: TaskDb
-  readonly rows: readonly TaskRow[]
+  readonly rows: readonly StoredTask[]
 }
 
 async function open(dir: string): Promise<Opened> {
@@ -55,7 +55,7 @@ function bytesOf({ store }: StoreReplica): string {
   return Buffer.concat([...snapshotChunks(store.view() as Tables)]).toString('base64')
 }
 
-const stateOf = (rows: readonly TaskRow[]): string => rows.map(({ report }) => `${report.id} ${report.state}`).join()
+const stateOf = (rows: readonly StoredTask[]): string => rows.map(({ report }) => `${report.id} ${report.state}`).join()
 
 /** Runs a manager that writes keys and tasks, then stops. Records every state of its tasks in `history`. */
 async function live(dir: string, name: string, history: Set<string>): Promise<string> {
@@ -73,7 +73,7 @@ async function live(dir: string, name: string, history: Set<string>): Promise<st
     Array.from({ length: 50 }, (_, at) => store.submit([put(`${name}/${at}`, 'x'.repeat(100))], { by: 'leader' })),
   )
   const known = new Map(opened.rows.map((row) => [row.task.id, row]))
-  const write = async (row: TaskRow): Promise<void> => {
+  const write = async (row: StoredTask): Promise<void> => {
     await tasks.write({ put: [row] })
     known.set(row.task.id, row)
     history.add(stateOf([...known.values()].sort((a, b) => (a.task.id < b.task.id ? -1 : 1))))

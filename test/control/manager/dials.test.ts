@@ -3,10 +3,10 @@ import t from 'tap'
 import { checkDiallable, checkOthersLinked } from '../../../lib/control/manager/dials/guards.js'
 import { DialSurvey, type SurveyDeps } from '../../../lib/control/manager/dials/survey.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { failureTolerance, type Pair } from '../../../lib/model/nodes/dials.js'
+import { failureTolerance, type NodePair } from '../../../lib/model/nodes/dials.js'
 import type { Node } from '../../../lib/model/nodes/node.js'
 import type { DialRequest } from '../../../lib/protocol/contract/peers/dials.js'
-import type { View } from '../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../lib/protocol/store/view.js'
 
 const subsets = <T>(all: readonly T[]): T[][] =>
   Array.from({ length: 2 ** all.length }, (_, bits) => all.filter((_each, at) => bits & (1 << at)))
@@ -14,7 +14,7 @@ const subsets = <T>(all: readonly T[]): T[][] =>
 t.test('"may lose" agrees with trying every loss, in every network of up to five voters', async (t) => {
   for (const voters of ['ab', 'abc', 'abcd', 'abcde'].map((names) => names.split(''))) {
     const groups = subsets(voters)
-    const pairs = groups.filter(({ length }) => length === 2) as unknown as Pair[]
+    const pairs = groups.filter(({ length }) => length === 2) as unknown as NodePair[]
     const wrong = subsets(pairs).filter((cut) => {
       const quorums = groups.filter(
         (its) => 2 * its.length > voters.length && !cut.some((pair) => pair.every((id) => its.includes(id))),
@@ -129,7 +129,7 @@ t.test('a refused role change blames the port only if the node does not lag', as
   ] as const) {
     const deps = { survey, load: () => ({ sustainedLagMs }) }
     await t.rejects(checkDiallable(deps, node('n3')), { message })
-    await t.rejects(checkOthersLinked(deps, { node } as unknown as View, node('n0')), { message })
+    await t.rejects(checkOthersLinked(deps, { node } as unknown as StoreView, node('n0')), { message })
   }
 })
 

@@ -3,7 +3,7 @@ import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { EncryptedMachine } from '../../../lib/control/manager/replica/encrypted-machine.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import type { Outcome } from '../../../lib/model/command.js'
+import type { CommandOutcome } from '../../../lib/model/command.js'
 import { LogSealing, makeSealKey, RecordSealer, sealedExtraBytes } from '../../../lib/protocol/security/index.js'
 import type { Op, StoreCommand } from '../../../lib/protocol/store/command.js'
 import { commandBytesMax, encodeCommand, Store, valueBytesMax } from '../../../lib/protocol/store/index.js'
@@ -23,7 +23,7 @@ async function start(cluster: Cluster, id: number, founding?: 'founding'): Promi
   const store = await Store.open({
     clock,
     random: seededRandom(id),
-    propose: async (command, o) => (await late.raft?.propose(log.seal(command), o)) as Outcome,
+    propose: async (command, o) => (await late.raft?.propose(log.seal(command), o)) as CommandOutcome,
   })
   const { runner } = await cluster.start(id, {
     stateMachine: new EncryptedMachine(store, log, new RecordSealer('snapshots', sealing)),

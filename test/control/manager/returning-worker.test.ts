@@ -5,7 +5,7 @@ import { seededRandom } from '../../../lib/base/random.js'
 import { MemoryStorage } from '../../../lib/base/storage/index.js'
 import { Dispatcher } from '../../../lib/control/dispatcher/index.js'
 import { Reconciler } from '../../../lib/control/orchestrator/index.js'
-import { shared } from '../../../lib/peer/directory/shared-storage.js'
+import { sharedStorage } from '../../../lib/peer/directory/shared-storage.js'
 import { Agent } from '../../../lib/runtime/agent/index.js'
 import { found, node, openHarness } from '../../protocol/store/harness.js'
 import { FakeDriver } from '../../runtime/agent/fakes.js'
@@ -63,7 +63,7 @@ async function setUp(t: { teardown(action: () => unknown): void }) {
       }),
       address: () => `${id}:1`,
       drivers: [driver],
-      storage: shared(storage),
+      storage: sharedStorage(storage),
       clock,
       random: seededRandom(2),
       connect: async () => {

@@ -12,7 +12,7 @@ import {
 import { defaultClusterSettings } from '../../../lib/model/cluster.js'
 import type { Node } from '../../../lib/model/nodes/node.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
-import { rank, type Task, type TaskState } from '../../../lib/model/tasks/task.js'
+import { type Task, type TaskState, taskStateRank } from '../../../lib/model/tasks/task.js'
 import { applyCommand } from '../../../lib/protocol/store/apply.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { LeaderTime } from '../../../lib/protocol/store/leader-time.js'
@@ -124,12 +124,16 @@ export class BenchCluster {
 
   /** Tasks that should run, by slot. Excludes tasks on down nodes that may return. */
   meantToRun(service: string): Task[] {
-    return this.tasks(service).filter((task) => rank(task.desired) <= rank('running') && !isAway(this.tables, task))
+    return this.tasks(service).filter(
+      (task) => taskStateRank(task.desired) <= taskStateRank('running') && !isAway(this.tables, task),
+    )
   }
 
   /** Tasks on down nodes that go on when their node returns. */
   mayComeBack(service: string): Task[] {
-    return this.tasks(service).filter((task) => rank(task.desired) <= rank('running') && isAway(this.tables, task))
+    return this.tasks(service).filter(
+      (task) => taskStateRank(task.desired) <= taskStateRank('running') && isAway(this.tables, task),
+    )
   }
 
   running(service: string): Task[] {
@@ -219,9 +223,9 @@ export class BenchCluster {
   #nextState(task: Task): TaskState | undefined {
     const node = task.node === undefined ? undefined : this.tables.node(task.node)
     if (node === undefined || node.state === 'down') return undefined
-    if (rank(task.observed) > rank('running')) return undefined
-    if (rank(task.desired) >= rank('shutdown')) return 'shutdown'
-    if (task.desired === 'ready') return rank(task.observed) < rank('ready') ? 'ready' : undefined
+    if (taskStateRank(task.observed) > taskStateRank('running')) return undefined
+    if (taskStateRank(task.desired) >= taskStateRank('shutdown')) return 'shutdown'
+    if (task.desired === 'ready') return taskStateRank(task.observed) < taskStateRank('ready') ? 'ready' : undefined
     return task.observed === 'running' ? undefined : 'running'
   }
 

@@ -6,7 +6,7 @@ import { provenMs } from '../../../lib/control/orchestrator/shrink.js'
 import { ownSoftware } from '../../../lib/model/level.js'
 import { meetsConstraints } from '../../../lib/model/spec/constraints.js'
 import { hasEnded, isUnderWay } from '../../../lib/model/tasks/rollout.js'
-import { isTerminal, rank, type Task } from '../../../lib/model/tasks/task.js'
+import { isTerminal, type Task, taskStateRank } from '../../../lib/model/tasks/task.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { brokenInvariants } from '../../../lib/protocol/store/invariants.js'
 import { groupKeyOf } from '../../../lib/scheduler/index.js'
@@ -320,7 +320,7 @@ class Scenario {
     }
     for (const task of cluster.tables.tasks()) {
       assert.ok(cluster.tables.service(task.service) !== undefined || this.#onDownNode(task), 'nothing outlives its service')
-      assert.ok(rank(task.desired) < rank('remove') || this.#onDownNode(task), 'what is to be removed is gone')
+      assert.ok(taskStateRank(task.desired) < taskStateRank('remove') || this.#onDownNode(task), 'what is to be removed is gone')
     }
     for (const node of cluster.tables.nodes()) {
       const tasks = [...cluster.tables.tasksOfNode(node.id)].filter(({ observed }) => !isTerminal(observed))

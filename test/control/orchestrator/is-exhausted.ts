@@ -1,8 +1,8 @@
 import { exhaustedTask } from '../../../lib/control/orchestrator/slot-end.js'
 import { isTerminal, type Task } from '../../../lib/model/tasks/task.js'
-import type { View } from '../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../lib/protocol/store/view.js'
 
 /** True for the failing task of an exhausted slot. */
-export function isExhausted(view: View, task: Task): boolean {
+export function isExhausted(view: StoreView, task: Task): boolean {
   return isTerminal(task.observed) && exhaustedTask(view, task.service, task.slot)?.handle === task.handle
 }

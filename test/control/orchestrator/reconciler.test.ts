@@ -4,7 +4,7 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import { Reconciler } from '../../../lib/control/orchestrator/index.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
-import type { View } from '../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../lib/protocol/store/view.js'
 import { summaryOf } from '../../../lib/scheduler/index.js'
 import { BenchCluster } from './bench-cluster.js'
 import { VirtualClock } from './virtual-clock.js'
@@ -18,7 +18,7 @@ class Bench {
   readonly #listeners = new Set<() => void>()
   /** When set, called instead of applying. */
   onSubmit: ((ops: readonly Op[]) => Promise<unknown>) | undefined
-  view: () => View = () => this.cluster.tables
+  view: () => StoreView = () => this.cluster.tables
   caughtUp: () => Promise<void> = async () => undefined
   readonly reconciler = new Reconciler({
     view: () => this.view(),

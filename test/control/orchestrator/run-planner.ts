@@ -1,7 +1,7 @@
 import { earlier } from '../../../lib/base/clock.js'
 import type { Planner, PlanStep } from '../../../lib/control/orchestrator/plan.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
-import type { View } from '../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../lib/protocol/store/view.js'
 
 export interface Plan extends PlanStep {
   /** True if planning stopped early. Apply `ops` and plan again. */
@@ -9,7 +9,7 @@ export interface Plan extends PlanStep {
 }
 
 /** Runs a planner until it finishes or `shouldYield` returns true. */
-export function runPlanner(planner: Planner, view: View, nowMs: number, shouldYield = (): boolean => false): Plan {
+export function runPlanner(planner: Planner, view: StoreView, nowMs: number, shouldYield = (): boolean => false): Plan {
   const ops: Op[] = []
   let wakeAtMs: number | undefined
   for (const step of planner(view, nowMs)) {

@@ -14,7 +14,7 @@ import { TaskRanking } from '../../../lib/control/orchestrator/stops/task-rankin
 import { hasLostItsSlot } from '../../../lib/features/volumes/slots/volume-use.js'
 import { instantReports } from '../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../lib/model/tasks/task.js'
-import { decide } from '../../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../lib/protocol/store/resources/service/decide.js'
 import { RolloutSimulation, restoreOps } from './rollout/simulation.js'
 import { runPlanner } from './run-planner.js'
 
@@ -181,7 +181,7 @@ t.test("a trial does not choose whose data an operator's scale gives up, and a r
       .run(),
     3,
   )
-  sim.apply(...decide(sim.tables, [requestedRollback(sim.tables, sim.web, undefined)]))
+  sim.apply(...resolveServiceOps(sim.tables, [requestedRollback(sim.tables, sim.web, undefined)]))
   t.same([runningSlots(sim.run()), lost(sim)], [[1], []])
 })
 

@@ -4,7 +4,7 @@ import { ReportWatermarks } from '../../../lib/control/dispatcher/report-waterma
 import { TaskRanking } from '../../../lib/control/orchestrator/stops/task-ranking.js'
 import { stopBlockerOf } from '../../../lib/control/orchestrator/volumes/targets.js'
 import { waitsFor } from '../../../lib/control/orchestrator/waiting.js'
-import { type Gap, instantReports } from '../../../lib/model/tasks/reports.js'
+import { instantReports, type ObservationGap } from '../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../lib/model/tasks/task.js'
 import { boundVolumesOfTask } from '../../../lib/protocol/store/resources/volume/queries.js'
 import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
@@ -14,7 +14,7 @@ const update = { order: 'stop-first' } as const
 
 const taskIn = (sim: RolloutSimulation, slot: number) => sim.running(sim.id).find((task) => task.slot === slot) as Task
 
-function reportsWith(task: Task, gap: Gap) {
+function reportsWith(task: Task, gap: ObservationGap) {
   return { ...instantReports, gapsOn: (node: string) => new Map(node === task.node ? [[taskId(task), gap]] : []) }
 }
 
@@ -83,7 +83,7 @@ t.test('a move of data waits while the other task is unobserved', async (t) => {
   const id = cluster.service('db', mounting(2, ['data-{{.Task.Slot}}']))
   cluster.settle()
   const [moving, other] = cluster.running(id) as [Task, Task]
-  const reasonWith = (gap: Gap) =>
+  const reasonWith = (gap: ObservationGap) =>
     stopBlockerOf(cluster.tables, boundVolumesOfTask(cluster.tables, moving), cluster.nowMs, reportsWith(other, gap))?.reason
   t.match(
     reasonWith({ sinceMs: 0, why: 'away' }),

@@ -5,7 +5,7 @@ import { seededRandom, shuffle } from '../../../lib/base/random.js'
 import { writeFirstLog } from '../../../lib/control/manager/index.js'
 import { BackupReader, headBytes, RestoredTables, readHead } from '../../../lib/features/backup/index.js'
 import { type PlannedFounder, planFounder } from '../../../lib/peer/offline/founder-dir.js'
-import { issueFrom, lifetimes, parseJoinString } from '../../../lib/protocol/security/index.js'
+import { certificateLifetimes, issueFrom, parseJoinString } from '../../../lib/protocol/security/index.js'
 import { bindingBytes, provePossession } from '../../../lib/protocol/security/possession.js'
 import { Directory, raftDir } from './directory.js'
 import type { Host } from './host.js'
@@ -34,7 +34,7 @@ export function found({ hosts, time }: Site, { cluster, dataKey, access, keys }:
     const subject = { cluster, role: 'manager', id } as const
     const certificate =
       issued.get(cluster + id) ??
-      issueFrom(access, { cluster, dataKey, nowMs: epochMs }, subject, keys.keys.publicKey, lifetimes.nodeMs)
+      issueFrom(access, { cluster, dataKey, nowMs: epochMs }, subject, keys.keys.publicKey, certificateLifetimes.nodeMs)
     issued.set(cluster + id, certificate)
     return { id, raftId: at + 1, certificate, name, address, availability: 'active', labels: {} } as const
   })

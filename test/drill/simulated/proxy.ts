@@ -2,17 +2,17 @@
 
 import { type CanaryReport, openCanaryOf, periodOf } from '../../../lib/model/tasks/canary.js'
 import type { ProxyRequest, ProxyResponse } from '../../../lib/protocol/contract/peers/proxy.js'
-import type { View } from '../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../lib/protocol/store/view.js'
 import type { DrillSimulation } from './simulation.js'
 
 export class PretendedProxy {
   readonly #sim: DrillSimulation
-  readonly #view: () => View
+  readonly #view: () => StoreView
   readonly #counter: string
   /** By service and period. */
   readonly #requests = new Map<string, number>()
 
-  constructor(sim: DrillSimulation, view: () => View) {
+  constructor(sim: DrillSimulation, view: () => StoreView) {
     this.#view = view
     this.#sim = sim
     this.#counter = String(sim.time.nowMs)
@@ -27,7 +27,7 @@ export class PretendedProxy {
   }
 
   /** A faulty version fails a third of its requests. */
-  #metrics(view: View): ProxyResponse {
+  #metrics(view: StoreView): ProxyResponse {
     const serves = this.#sim.containers().some(({ program, state }) => state === 'healthy' && program.version.endsWith('faulty'))
     const canaries = [...view.services()].filter(openCanaryOf).map((service): CanaryReport => {
       const period = periodOf(service)

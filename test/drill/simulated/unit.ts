@@ -8,7 +8,7 @@ import { containerWaitMs } from '../../../lib/model/tasks/outliving.js'
 import type { ExecOptions } from '../../../lib/model/tasks/task-io.js'
 import { pauseOrThrow } from '../../../lib/runtime/agent/waits.js'
 import type { Unit, UnitEnd } from '../../../lib/runtime/drivers/driver.js'
-import { blamed } from '../../../lib/runtime/drivers/probe-failure.js'
+import { classifyExecError } from '../../../lib/runtime/drivers/probe-failure.js'
 import type { Container, Engine } from './engine.js'
 import { archiveOf } from './uploads.js'
 
@@ -61,7 +61,7 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
     async exec([command], options) {
       if (!engine.isUp) throw away()
       if (container.isUnreached || (engine.isFrozen && options.isProbe))
-        throw blamed(new Error('error dialing backend'), engine.host, options)
+        throw classifyExecError(new Error('error dialing backend'), engine.host, options)
       if (options.backupKey !== undefined) return await printBackup(options)
       return container.state === 'healthy' && !(command === 'ready' && container.isUnready) ? 0 : 1
     },

@@ -1,7 +1,7 @@
 /** Imports into a pretended engine, and exports from it. An archive has one file, whose text is the number that stands for the content. */
 // Virtual time would run on while this module is read from the disk.
 import '../../../lib/features/volumes/volume-archives.js'
-import type { Bulk, Offer } from '../../../lib/protocol/contract/peers/bulk.js'
+import type { BulkOffer, BulkTransport } from '../../../lib/protocol/contract/peers/bulk.js'
 import { changesIn, frameOf } from '../../../lib/runtime/files/mirror/changes.js'
 import { archiveEnd, headerOf, paddingOf } from '../../../lib/runtime/files/tar.js'
 
@@ -11,7 +11,7 @@ const uploads = new Map<string, { readonly frames: Uint8Array[]; readonly keep: 
 /** By ticket, the content that an export reads. */
 const exported = new Map<string, () => number>()
 
-export function offerExport(offer: Offer, read: () => number): Offer {
+export function offerExport(offer: BulkOffer, read: () => number): BulkOffer {
   exported.set(offer.ticket, read)
   return offer
 }
@@ -22,12 +22,12 @@ export function archiveOf(content: number): readonly Uint8Array[] {
   return [header, text, paddingOf(text.length), archiveEnd]
 }
 
-export function offerUpload(offer: Offer, keep: (content: number) => void): Offer {
+export function offerUpload(offer: BulkOffer, keep: (content: number) => void): BulkOffer {
   uploads.set(offer.ticket, { frames: uploads.get(offer.ticket)?.frames ?? [], keep })
   return offer
 }
 
-export const uploadBulk: Bulk = {
+export const uploadBulk: BulkTransport = {
   offer() {
     throw new Error('only engines make offers here')
   },

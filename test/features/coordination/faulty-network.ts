@@ -3,7 +3,7 @@ import { BroadcastChannel, isMainThread } from 'node:worker_threads'
 import { systemClock } from '../../../lib/base/system.js'
 import { UdpSocket } from '../../../lib/overlay/datagram/index.js'
 import { tcpTriage } from '../../../lib/overlay/swim/index.js'
-import { everybody, LinkFaults, WsTransport } from '../../../lib/overlay/transport/index.js'
+import { anyPeer, LinkFaults, WsTransport } from '../../../lib/overlay/transport/index.js'
 import type { PeerNetwork } from '../../../lib/peer/types.js'
 
 export { serve } from '../../../lib/peer/thread/skein-thread.js'
@@ -24,7 +24,7 @@ export const network: PeerNetwork = {
 
 export function inject(fault: Fault): void {
   if (isMainThread) toThread.postMessage(fault)
-  if (fault === 'cut') faults.set(everybody, 'silent')
-  else if (fault === 'heal') faults.heal(everybody)
+  if (fault === 'cut') faults.set(anyPeer, 'silent')
+  else if (fault === 'heal') faults.heal(anyPeer)
   else wallShiftMs = fault.wallShiftMs
 }

@@ -3,7 +3,7 @@ import t from 'tap'
 import { pause } from '../../../lib/base/pause.js'
 import { latestTime } from '../../../lib/features/coordination/due-time.js'
 import { nextCronMs } from '../../../lib/model/apps/cron.js'
-import type { Span } from '../../../lib/model/apps/lease.js'
+import type { ScheduledRange } from '../../../lib/model/apps/lease.js'
 import { withSpan } from '../../../lib/model/apps/schedule-history.js'
 import { SimCluster } from './sim-cluster.js'
 
@@ -183,7 +183,7 @@ t.test('the latest due time respects the zone and the bounds', async (t) => {
 
 t.test('a few spans cover every time that was started, in any order', async (t) => {
   const property = fc.property(fc.array(fc.nat(500), { minLength: 20 }), (times) => {
-    const spans = times.reduce<readonly Span[]>((all, ms) => withSpan(all, { fromMs: ms, toMs: ms }), [])
+    const spans = times.reduce<readonly ScheduledRange[]>((all, ms) => withSpan(all, { fromMs: ms, toMs: ms }), [])
     return spans.length <= 8 && times.every((ms) => spans.some(({ fromMs, toMs }) => fromMs <= ms && ms <= toMs))
   })
   t.doesNotThrow(() => fc.assert(property))

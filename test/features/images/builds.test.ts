@@ -2,15 +2,15 @@ import fc from 'fast-check'
 import t from 'tap'
 import { readDockerfile } from '../../../lib/model/data/dockerfile.js'
 import {
+  type CacheGeneration,
   type CacheRecord,
   cacheBytesMax,
-  type Generation,
   isWorthAFlush,
   planCache,
 } from '../../../lib/runtime/drivers/docker/build/cache-plan.js'
 import { chooseBuilder, mayRetryClassic, platformArgs } from '../../../lib/runtime/drivers/docker/build/choose-builder.js'
-import { encode, Message } from '../../../lib/runtime/drivers/docker/build/protobuf.js'
-import { Trace } from '../../../lib/runtime/drivers/docker/build/trace.js'
+import { encodeProtobuf, ProtobufMessage } from '../../../lib/runtime/drivers/docker/build/protobuf.js'
+import { BuildTrace } from '../../../lib/runtime/drivers/docker/build/trace.js'
 
 const [plain, heredoc] = [readDockerfile('FROM a\nARG TARGETARCH'), readDockerfile('FROM a\nRUN <<A\nA')]
 const [old, current] = [
@@ -34,14 +34,14 @@ t.test("the classic builder never gets BuildKit's syntax", async (t) => {
 })
 
 t.test('a message is read as it was written, and other bytes fail cleanly', async (t) => {
-  t.equal(encode([1, 150], [2, 'hi']).toString('hex'), '08960112026869')
+  t.equal(encodeProtobuf([1, 150], [2, 'hi']).toString('hex'), '08960112026869')
   const same = fc.property(fc.maxSafeNat(), fc.string({ unit: 'grapheme' }), (number, text) => {
-    const message = new Message(encode([1, number], [300, encode([2, text])]))
+    const message = new ProtobufMessage(encodeProtobuf([1, number], [300, encodeProtobuf([2, text])]))
     return message.number(1) === number && message.messages(300)[0]?.text(2) === text
   })
   const clean = fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
     try {
-      return Array.isArray(new Trace().linesOf(Buffer.from(bytes)))
+      return Array.isArray(new BuildTrace().linesOf(Buffer.from(bytes)))
     } catch (error) {
       return (error as Error).name === 'RangeError'
     }
@@ -51,17 +51,21 @@ t.test('a message is read as it was written, and other bytes fail cleanly', asyn
 })
 
 t.test('each step is printed once, and its output carries its number', async (t) => {
-  const trace = new Trace()
-  const step = (name: string, cached = 0) => [1, encode([1, name], [3, name], [4, cached], [5, encode()])] as const
-  t.same(trace.linesOf(encode(step('[internal] load'), step('COPY', 1), step('RUN'))), ['#1 COPY', '#1 CACHED', '#2 RUN'])
-  t.same(trace.linesOf(encode(step('COPY', 1), step('RUN'), [3, encode([1, 'RUN'], [4, 'a\nb\n'])])), ['#2 a', '#2 b'])
-  const print = (text: string) => trace.linesOf(encode([3, encode([1, 'RUN'], [4, text])]))
+  const trace = new BuildTrace()
+  const step = (name: string, cached = 0) =>
+    [1, encodeProtobuf([1, name], [3, name], [4, cached], [5, encodeProtobuf()])] as const
+  t.same(trace.linesOf(encodeProtobuf(step('[internal] load'), step('COPY', 1), step('RUN'))), ['#1 COPY', '#1 CACHED', '#2 RUN'])
+  t.same(trace.linesOf(encodeProtobuf(step('COPY', 1), step('RUN'), [3, encodeProtobuf([1, 'RUN'], [4, 'a\nb\n'])])), [
+    '#2 a',
+    '#2 b',
+  ])
+  const print = (text: string) => trace.linesOf(encodeProtobuf([3, encodeProtobuf([1, 'RUN'], [4, text])]))
   t.same([print('cut in'), print(' two\nlast'), trace.flush()], [[], ['#2 cut in two'], ['#2 last']])
 })
 
 /** An engine that removes all that a plan names. Its cache begins with a record of the user's. */
 function engineWithCache() {
-  let [generations, nowMs] = [[] as readonly Generation[], 0]
+  let [generations, nowMs] = [[] as readonly CacheGeneration[], 0]
   let records: CacheRecord[] = [{ ID: 'user', Type: 'regular', Size: 2 * cacheBytesMax, CreatedAt: new Date(0).toISOString() }]
   return (name: string, added: Readonly<Record<string, string>>, Size = 1): readonly string[] => {
     nowMs += 1_000

@@ -1,14 +1,14 @@
 import t from 'tap'
 import { type MachineCopyState, nextStep } from '../../../lib/features/machines/next-step.js'
-import type { Machine } from '../../../lib/model/apps/machine.js'
+import type { MachineRecord } from '../../../lib/model/apps/machine.js'
 
-const bare = { id: 10, lastIndex: 30 } as Machine
-const saved = { ...bare, checkpoint: { id: 'c', index: 20 } } as Machine
+const bare = { id: 10, lastIndex: 30 } as MachineRecord
+const saved = { ...bare, checkpoint: { id: 'c', index: 20 } } as MachineRecord
 const fresh: MachineCopyState = { position: undefined, failed: undefined }
 const at = (index: number, id = 10): MachineCopyState => ({ position: { id, index }, failed: undefined })
 
 t.test('the next step follows from the position and the record', async (t) => {
-  const cases: readonly (readonly [string, MachineCopyState, Machine | undefined, number, object])[] = [
+  const cases: readonly (readonly [string, MachineCopyState, MachineRecord | undefined, number, object])[] = [
     ['no record yet', fresh, undefined, 5, { type: 'rest', index: 0 }],
     ['a new object starts from the checkpoint', fresh, saved, 40, { type: 'restore' }],
     ['without a checkpoint it starts as it is', fresh, bare, 40, { type: 'apply', index: 10 }],

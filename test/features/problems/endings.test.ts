@@ -7,7 +7,7 @@ import { findUnchecked } from '../../../lib/features/problems/of-nodes.js'
 import { OpenProblems } from '../../../lib/features/problems/open-problems.js'
 import { withTraffic } from '../../../lib/features/usage/last-requests.js'
 import { problemLines } from '../../../lib/frontends/cli/print/problem-lines.js'
-import type { Run } from '../../../lib/model/apps/lease.js'
+import type { WorkRun } from '../../../lib/model/apps/lease.js'
 import type { Transfer } from '../../../lib/model/data/transfer.js'
 import { noTraffic } from '../../../lib/model/tasks/usage.js'
 import type { ReportedLoad } from '../../../lib/protocol/contract/nodes.js'
@@ -242,7 +242,7 @@ t.test('work has recovered only when a run succeeds', async (t) => {
     [['lost', 'failed', 'ok'], 'closed: no process offers it any more'],
     [['ok', 'failed'], 'recovered'],
   ] as const) {
-    const runs = outcomes.map((outcome): Run => ({ ticket: 't', node: 'c', fence: 1, startedMs: 0, outcome }))
+    const runs = outcomes.map((outcome): WorkRun => ({ ticket: 't', node: 'c', fence: 1, startedMs: 0, outcome }))
     cluster.tables.write({ kind: 'duty', key: 'a/b', record: { name: 'a/b', kind: 'schedule', sinceMs: 0, runs, started: [] } })
     t.equal(follow(cluster, 'duty/default/a/b')(), response)
   }

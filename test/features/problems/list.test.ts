@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { dateProblems, listFor, type ProblemVisibility } from '../../../lib/features/problems/list.js'
-import type { Run } from '../../../lib/model/apps/lease.js'
+import type { WorkRun } from '../../../lib/model/apps/lease.js'
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import { type BenchCluster, specOf } from '../../control/orchestrator/bench-cluster.js'
 import { JobCluster } from '../../control/orchestrator/job-cluster.js'
@@ -176,7 +176,9 @@ t.test('duties are listed while they throw', async (t) => {
   ] as const) {
     const cluster = new JobCluster(1, 5)
     const atMs = cluster.nowMs - agoMs
-    const runs = outcomes.map((outcome): Run => ({ ticket: 't', node: 'c', fence: 1, startedMs: atMs, endedMs: atMs, outcome }))
+    const runs = outcomes.map(
+      (outcome): WorkRun => ({ ticket: 't', node: 'c', fence: 1, startedMs: atMs, endedMs: atMs, outcome }),
+    )
     cluster.tables.write({ kind: 'duty', key: 'mail', record: { name: 'mail', kind, sinceMs: 0, runs, started: [] } })
     t.same(titlesOf(cluster), titles, `an unclaimed ${kind} with ${outcomes}, ${agoMs} ms ago`)
   }

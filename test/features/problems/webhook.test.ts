@@ -13,7 +13,7 @@ import { LocalNotices } from '../../../lib/features/problems/webhook/local-notic
 import { messageOfChanges } from '../../../lib/features/problems/webhook/message.js'
 import { postWebhook, webhookTimeoutMs } from '../../../lib/features/problems/webhook/post.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import type { Notice } from '../../../lib/model/problem.js'
+import type { SentAlert } from '../../../lib/model/problem.js'
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 
 function problem(id: string, more: Partial<Problem> = {}): Problem {
@@ -28,7 +28,7 @@ class Scene {
   isStoreUp = true
   severity: Problem['severity'] = 'warning'
   readonly #clock = new ManualClock()
-  readonly #notices = new Map<string, Notice>()
+  readonly #notices = new Map<string, SentAlert>()
   #announcer = this.#elected()
 
   elect(): void {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { ResultFeeds } from '../../../lib/features/queues/leader/result-feeds.js'
 import type { JobRecord } from '../../../lib/model/apps/queue.js'
-import { untried } from '../../../lib/protocol/store/resources/queue/job.js'
+import { noAttempts } from '../../../lib/protocol/store/resources/queue/job.js'
 import { open } from './support.js'
 
 for (const replace of [false, true]) {
@@ -59,7 +59,7 @@ t.test('the handle of a removed job does not follow a later job, also after a re
 })
 
 t.test('a job that finishes is reported, although the same batch of commands reuses its id', async (t) => {
-  const job = (addedIn: number, state: string) => ({ addedIn, state, tries: untried, result: '' }) as JobRecord
+  const job = (addedIn: number, state: string) => ({ addedIn, state, tries: noAttempts, result: '' }) as JobRecord
   const feeds = new ResultFeeds()
   const endings = feeds.follow('q', [{ id: 'a', version: 5, job: job(5, 'active') }], undefined)
   for (const write of [job(5, 'completed'), undefined, job(7, 'waiting'), job(7, 'cancelled')]) feeds.written('q', 'a', write)

@@ -6,7 +6,7 @@ import { savedBindings } from '../../../lib/features/backup/leader/plan.js'
 import { type BackupArchive, planRebuild, type RebuildHost } from '../../../lib/features/rebuild/placement.js'
 import { ownerNodesHint } from '../../../lib/features/volumes/transfers/data-hints.js'
 import { lostBinding } from '../../../lib/model/data/rebuild.js'
-import { overlaps } from '../../../lib/model/data/transfer.js'
+import { sourcesOverlap } from '../../../lib/model/data/transfer.js'
 import { sourceOf } from '../../../lib/model/data/volume.js'
 import { BenchCluster, type NodeShape, type ServiceShape } from '../../control/orchestrator/bench-cluster.js'
 import { mounting } from '../../scheduler/data-cluster.js'
@@ -215,7 +215,7 @@ t.test('a plan respects space and paths, and every task runs once all its data i
     for (const a of volumes) {
       assert.equal(a.to === undefined, a.why !== undefined)
       for (const b of a.to === undefined ? [] : volumes)
-        if (overlaps(sourceOf(a.name), sourceOf(b.name)))
+        if (sourcesOverlap(sourceOf(a.name), sourceOf(b.name)))
           assert.equal(a.to === b.to, a.from === b.from, `${a.name} and ${b.name}`)
     }
     for (const [node, { freeBytes = 0 }] of Object.entries(machines))

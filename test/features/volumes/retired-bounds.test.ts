@@ -2,7 +2,7 @@ import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { evictionsOf } from '../../../lib/features/volumes/slots/bounds.js'
 import type { DataCopy } from '../../../lib/model/data/transfer.js'
-import type { View } from '../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../lib/protocol/store/view.js'
 
 const diskBytes = 1_000
 
@@ -18,11 +18,11 @@ function viewOf(rows: readonly (readonly [slot: string, sizeBytes: number, more?
     retired: { service: 'id', diskBytes },
     ...more,
   }))
-  return { dataCopies: () => copies, transfers: () => [], namespace: () => ({ quota: { volumeBytes } }) } as unknown as View
+  return { dataCopies: () => copies, transfers: () => [], namespace: () => ({ quota: { volumeBytes } }) } as unknown as StoreView
 }
 
 const dayMs = 86_400_000
-const evicted = (view: View, nowMs = 2 * dayMs) => evictionsOf(view, nowMs).map(({ copy }) => Number(copy.id))
+const evicted = (view: StoreView, nowMs = 2 * dayMs) => evictionsOf(view, nowMs).map(({ copy }) => Number(copy.id))
 
 t.test('a volume that exceeds the share of the disk is kept for a day', async (t) => {
   const view = viewOf([['db.1', 500]])

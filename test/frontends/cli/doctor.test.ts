@@ -1,10 +1,10 @@
 import t from 'tap'
 import type { DoctorContext } from '../../../lib/features/problems/doctor/findings.js'
 import { findSafety } from '../../../lib/features/problems/doctor/safety.js'
-import { limits } from '../../../lib/model/nodes/host-measures.js'
+import { hostThresholds } from '../../../lib/model/nodes/host-measures.js'
 import type { Check, Finding } from '../../../lib/protocol/contract/insight/doctor.js'
 import type { Node, NodeLoad } from '../../../lib/protocol/contract/nodes.js'
-import { lifetimes } from '../../../lib/protocol/security/authority.js'
+import { certificateLifetimes } from '../../../lib/protocol/security/authority.js'
 import { renewalWindow } from '../../../lib/protocol/security/renewal.js'
 import { epochMs, fakeNode, fakeService, fakeState, fakeTask } from './fake-cluster.js'
 import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
@@ -204,9 +204,9 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
 })
 
 t.test('the thresholds match what the cluster tolerates', async (t) => {
-  const leastLeftMs = Math.min(lifetimes.nodeMs, lifetimes.ephemeralMs) * (1 - renewalWindow.to)
-  t.ok(limits.certificateLeftMs.watch < leastLeftMs, 'a certificate that is renewed in time is no alarm')
-  t.equal(limits.clockMs.stop, lifetimes.backdateMs)
+  const leastLeftMs = Math.min(certificateLifetimes.nodeMs, certificateLifetimes.ephemeralMs) * (1 - renewalWindow.to)
+  t.ok(hostThresholds.certificateLeftMs.watch < leastLeftMs, 'a certificate that is renewed in time is no alarm')
+  t.equal(hostThresholds.clockMs.stop, certificateLifetimes.backdateMs)
 })
 
 t.test('many nodes with the same trouble are counted, the worst is named first', async (t) => {

@@ -6,7 +6,7 @@ import { printManifests } from '../../../lib/frontends/kubernetes/index.js'
 import type { TaskTemplate } from '../../../lib/model/spec/service.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import { hiddenValue } from '../../../lib/model/tenants/hidden.js'
-import { isDnsLabel, literal, uniqueName } from '../../../lib/runtime/drivers/kubernetes/pod-names.js'
+import { escapeDollars, isDnsLabel, uniqueName } from '../../../lib/runtime/drivers/kubernetes/pod-names.js'
 import { root } from '../../documents.js'
 import type { Json } from '../../support/kube.js'
 import { fakeService, meta } from '../cli/fake-cluster.js'
@@ -195,7 +195,7 @@ t.test('texts survive YAML, the expansion of variables, and the rules for names'
     const object = { apiVersion: 'v1', kind: 'X', metadata: { name: 'x', labels: {} }, args: [input], value: input }
     const printed = printManifests({ stack: 's', manifests: [{ object }], commands: [input], notes: [] })
     const read = parseAllDocuments(printed, { version: '1.1' }).map((document) => document.toJS())
-    const expanded = literal(input).replace(/\$\$|\$\([^)]*\)/g, (found) => (found === '$$' ? '$' : 'expanded'))
+    const expanded = escapeDollars(input).replace(/\$\$|\$\([^)]*\)/g, (found) => (found === '$$' ? '$' : 'expanded'))
     return JSON.stringify(read) === JSON.stringify([object]) && expanded === input && isDnsLabel(uniqueName(input.repeat(9)))
   })
   t.doesNotThrow(() => fc.assert(property, { numRuns: 200, seed: 1 }))

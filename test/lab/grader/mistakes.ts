@@ -1,15 +1,15 @@
 /** The mistakes that students make, as edits of a correct Raft. docs/reference/grader-rules.md maps the paper's rules to them. */
-import type { Property, Stage } from '../../../lib/lab/grader/report.js'
+import type { GradedProperty, GraderStage } from '../../../lib/lab/grader/report.js'
 import { atStartOf, type Edit } from './rafts.js'
 
 export interface Mistake {
-  readonly stage: Stage
+  readonly stage: GraderStage
   /** The rule that the story must point at. */
-  readonly rule: Property
+  readonly rule: GradedProperty
   readonly edits: readonly Edit[]
 }
 
-const mistake = (stage: Stage, rule: Property, ...edits: Edit[]): Mistake => ({ stage, rule, edits })
+const mistake = (stage: GraderStage, rule: GradedProperty, ...edits: Edit[]): Mistake => ({ stage, rule, edits })
 const upToDate = 'args.lastLogTerm > lastTerm || (args.lastLogTerm === lastTerm && args.lastLogIndex >= lastIndex)'
 const acknowledged = 'this.acknowledge(peer, prevLogIndex + entries.length)'
 const storesVote = 'args.candidateId\n      this.persist()'

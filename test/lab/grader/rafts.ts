@@ -1,10 +1,10 @@
 /** Correct Rafts. Most are edits of the Raft on the course's page of answers. */
 import { runInNewContext } from 'node:vm'
 import { replaceGlobals, setRunning } from '../../../lib/lab/grader/globals.js'
-import { TopLevel } from '../../../lib/lab/grader/load.js'
-import { type Stage, type StageResult, seedsDefault } from '../../../lib/lab/grader/report.js'
+import { TopLevelGlobals } from '../../../lib/lab/grader/load.js'
+import { type GraderStage, type StageResult, seedsDefault } from '../../../lib/lab/grader/report.js'
 import { runStage } from '../../../lib/lab/grader/stage.js'
-import type { Subject } from '../../../lib/lab/grader/subject.js'
+import type { StudentRaft } from '../../../lib/lab/grader/student-raft.js'
 import { page, read } from '../../documents.js'
 
 export type Edit = readonly [before: string, after: string]
@@ -140,12 +140,12 @@ export const liberties = {
 export const ticking = read('test/data/rafts/ticking.mjs')
 
 /** Runs a stage in this process, without the grader's limits. No timer can end an endless loop here, but the `vm` module can. */
-export async function gradeHere(source: string, stage: Stage, count = seedsDefault, from = 1): Promise<StageResult> {
+export async function gradeHere(source: string, stage: GraderStage, count = seedsDefault, from = 1): Promise<StageResult> {
   const url = `data:text/javascript;base64,${Buffer.from(`${source}\n//# sourceURL=file:///raft.mjs`).toString('base64')}`
-  const exported = (await import(url)) as { Raft?: Subject['Raft']; default: Subject['Raft'] }
+  const exported = (await import(url)) as { Raft?: StudentRaft['Raft']; default: StudentRaft['Raft'] }
   const subject = { Raft: exported.Raft ?? exported.default, source: 'file:///raft.mjs' }
   const run = (): StageResult => runStage(subject, { stage, seeds: { from, count }, isTraced: false })
-  const restore = replaceGlobals(new TopLevel())
+  const restore = replaceGlobals(new TopLevelGlobals())
   try {
     return runInNewContext('run()', { run }, { timeout: 120_000 }) as StageResult
   } finally {

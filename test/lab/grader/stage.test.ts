@@ -1,9 +1,9 @@
 /** The scripted seeds come first, so a few of them prove much. mutants.test.ts runs all seeds, for every style and mistake. */
 import t from 'tap'
-import { claims, seedsDefault, stages } from '../../../lib/lab/grader/report.js'
+import { gradedProperties, seedsDefault, stages } from '../../../lib/lab/grader/report.js'
 import { scenarioOf } from '../../../lib/lab/grader/scenarios/by-seed.js'
 import { shrinkSchedule } from '../../../lib/lab/grader/shrink.js'
-import { starter } from '../../../lib/lab/grader/starter.js'
+import { starterSource } from '../../../lib/lab/grader/starter.js'
 import { page } from '../../documents.js'
 import { adviceFor, adviceIn } from './advice.js'
 import { mistakes, unverifiedCommits } from './mistakes.js'
@@ -52,7 +52,10 @@ t.test('one seed replays the same story, with what the code has printed', async 
 })
 
 t.test('the starter runs, and fails because nobody campaigns', async (t) => {
-  t.match((await gradeHere(starter, 'election', 1)).failure, { property: 'liveness', message: /no server has sent requestVote/ })
+  t.match((await gradeHere(starterSource, 'election', 1)).failure, {
+    property: 'liveness',
+    message: /no server has sent requestVote/,
+  })
 })
 
 t.test('a voter may repeat its vote without comparing logs again', async (t) => {
@@ -140,7 +143,7 @@ t.test('shrinking keeps only the actions that the failure needs, and stops at it
 
 t.test('the manual names every property', async (t) => {
   t.strictSame(
-    Object.keys(claims).filter((name) => !page('guides/your-own-raft').includes(`\`${name}\``)),
+    Object.keys(gradedProperties).filter((name) => !page('guides/your-own-raft').includes(`\`${name}\``)),
     [],
   )
 })

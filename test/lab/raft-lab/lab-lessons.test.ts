@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { builtInCourse, resolveLink } from '../../../lib/lab/raft-lab/course.js'
-import { lessons, type Telling } from '../../../lib/lab/raft-lab/lessons.js'
-import { formatLink, type Link, parseLink } from '../../../lib/lab/raft-lab/link.js'
+import { type LessonRun, lessons } from '../../../lib/lab/raft-lab/lessons.js'
+import { formatLink, type LabLink, parseLink } from '../../../lib/lab/raft-lab/link.js'
 import { departureSince, latestMoment, tellingOf } from '../../../lib/lab/raft-lab/moments.js'
 import { mainRules } from '../../../lib/lab/raft-lab/rules.js'
 import { Timeline } from '../../../lib/lab/raft-lab/timeline.js'
 
 /** A lesson at a given time, by default its end. Lists have one item for each server. */
-function play(number: number, change: Partial<Link> = {}) {
+function play(number: number, change: Partial<LabLink> = {}) {
   const { link, endMs } = lessons[number]!
   const { servers, annotations, safety, client, violations } = new Timeline({ ...parseLink(link), atMs: endMs, ...change })
     .cluster
@@ -146,7 +146,7 @@ t.test('the other lessons show what their rule is for', async (t) => {
 })
 
 t.test('a lesson pauses at its captions and where a property breaks, and other runs pause at their notes', async (t) => {
-  const pauses = (link: string, telling?: Telling) => {
+  const pauses = (link: string, telling?: LessonRun) => {
     const timeline = new Timeline(parseLink(link))
     const moments = new Set<number | undefined>()
     for (let atMs = 400; atMs <= 1100; atMs += 10) {

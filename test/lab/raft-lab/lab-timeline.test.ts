@@ -1,8 +1,8 @@
 import t from 'tap'
 import { pick, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { actionsMax, formatLink, parseLink, runMaxMs } from '../../../lib/lab/raft-lab/link.js'
-import { type Rule, ruleNames } from '../../../lib/lab/raft-lab/rules.js'
-import { Safety } from '../../../lib/lab/raft-lab/safety.js'
+import { type RaftRule, ruleNames } from '../../../lib/lab/raft-lab/rules.js'
+import { SafetyChecker } from '../../../lib/lab/raft-lab/safety.js'
 import { Timeline } from '../../../lib/lab/raft-lab/timeline.js'
 
 const open = (fragment: string) => new Timeline(parseLink(fragment))
@@ -10,7 +10,7 @@ const storyOf = ({ cluster }: Timeline) => cluster.annotations.map(({ atMs, text
 const elected = 'servers=3&script=0:timeout:1'
 
 /** Plays 100 random actions. */
-function disturb(seed: number, extra: 'wipe'[] = [], off: readonly Rule[] = []): Timeline {
+function disturb(seed: number, extra: 'wipe'[] = [], off: readonly RaftRule[] = []): Timeline {
   const random = seededRandom(seed)
   const run = open(`seed=${seed}&servers=${3 + (seed % 7)}&prevote=${seed % 2}&checkquorum=${(seed >> 1) % 2}&off=${off.join()}`)
   const faults = ['crash', 'restart', 'pause', 'resume', 'resume', 'slow', 'fast', 'split', 'timeout', ...extra] as const
@@ -105,7 +105,7 @@ t.test('the lamps notice a leader that lacks or removes an entry', async (t) => 
   const forgetful = open(`${elected},500:crash:1,600:wipe:2,600:wipe:3,600:timeout:2,600:timeout:2&at=1000`)
   t.ok(forgetful.cluster.safety.broken.has('Leader Completeness'))
   const leader = open(`${elected}&at=500`).cluster.leader!.view()
-  const safety = new Safety()
+  const safety = new SafetyChecker()
   safety.observe(leader, { ...leader, log: [] })
   t.same([...safety.broken.keys()], ['Leader Append-Only'])
 })

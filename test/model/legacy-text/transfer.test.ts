@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { legacyDiskFull, legacyTransferText, transferReasonOf } from '../../../lib/model/legacy-text/transfer.js'
 import { isPlannedWait, type TransferReason } from '../../../lib/model/reasons/transfer.js'
-import { Disk } from '../../../lib/runtime/files/mirror/disk.js'
+import { ReceiverDisk } from '../../../lib/runtime/files/mirror/disk.js'
 
 const task = 'db.1'
 const texts: Record<string, TransferReason> = {
@@ -56,5 +56,5 @@ t.test('no text is changed by a round trip, and no quoted text changes the code'
 })
 
 t.test('the mover reports a full disk in the frozen words', async (t) => {
-  t.throws(() => new Disk([tmpdir()]).demand(Number.MAX_VALUE), /the disk is full/)
+  t.throws(() => new ReceiverDisk([tmpdir()]).demand(Number.MAX_VALUE), /the disk is full/)
 })

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { planEnsure, remembered } from '../../../lib/model/spec/ensure.js'
+import { mergeEnsureRecords, planEnsure } from '../../../lib/model/spec/ensure.js'
 import { declaredReplicas, type Service, type ServiceSpec } from '../../../lib/model/spec/service.js'
 
 /** Steps are `ensure` or `set` (any other write), with an image tag and a count. Each write of a bare tag pins a new digest. */
@@ -19,7 +19,8 @@ function play(steps: string): string {
       earlier = service === undefined ? [] : [service.spec]
       service = { ...service, spec: { ...plan.spec, task: { image: image.includes('@') ? image : `${image}@${at}` } } }
     }
-    if ('ensured' in plan && service !== undefined) service = { ...service, ensured: remembered(service.ensured, plan.ensured) }
+    if ('ensured' in plan && service !== undefined)
+      service = { ...service, ensured: mergeEnsureRecords(service.ensured, plan.ensured) }
   }
   return `${service?.spec.task.image} ${service && (declaredReplicas(service.spec) ?? 'global')}`
 }

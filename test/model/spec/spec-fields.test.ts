@@ -1,20 +1,20 @@
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { comparisonOf, haveSameProgram, haveSameVersion } from '../../../lib/model/spec/spec-change.js'
-import { type FieldMetadata, type Table, withDefaults } from '../../../lib/model/spec/spec-field.js'
+import { type FieldMetadata, type SpecFieldTable, withDefaults } from '../../../lib/model/spec/spec-field.js'
 import { specFields } from '../../../lib/model/spec/spec-fields.js'
 import { flag } from '../../../lib/model/validate.js'
 
 const row = { level: 5, change: 'keep', schema: flag() } as const
 // The compiler checks these lines.
 // @ts-expect-error a field without a row
-void ({ a: row } satisfies Table<{ a?: boolean; b?: boolean }>)
+void ({ a: row } satisfies SpecFieldTable<{ a?: boolean; b?: boolean }>)
 // @ts-expect-error a nested field without a row
-void ({ a: { ...row, fields: {} } } satisfies Table<{ a?: readonly { b?: boolean }[] }>)
+void ({ a: { ...row, fields: {} } } satisfies SpecFieldTable<{ a?: readonly { b?: boolean }[] }>)
 // @ts-expect-error a row without a level
-void ({ a: { change: 'keep', schema: flag() } } satisfies Table<{ a?: boolean }>)
+void ({ a: { change: 'keep', schema: flag() } } satisfies SpecFieldTable<{ a?: boolean }>)
 // @ts-expect-error a default of another type
-void ({ a: { ...row, default: 1 } } satisfies Table<{ a?: boolean }>)
+void ({ a: { ...row, default: 1 } } satisfies SpecFieldTable<{ a?: boolean }>)
 
 t.test('a field that holds objects has the strongest change of their fields', async (t) => {
   const order = ['keep', 'ports', 'version', 'replace']

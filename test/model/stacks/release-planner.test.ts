@@ -4,7 +4,7 @@ import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { sharedVolumeWarnings } from '../../../lib/model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../lib/model/stacks/release-planner.js'
-import type { IntendedService, Step } from '../../../lib/model/stacks/release-run.js'
+import type { IntendedService, ReleaseStep } from '../../../lib/model/stacks/release-run.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 
 type Files = Record<string, Partial<ServiceSpec>>
@@ -13,7 +13,7 @@ const at = (...paths: string[]) => ({ routes: paths.map((path) => ({ host: 'shop
 const mounting = (labels = {}) =>
   ({ task: { image: 'db', mounts: [{ type: 'volume', source: 'data', target: '/data', labels }] } }) as const
 const data = mounting()
-const outline = (steps: readonly Step[]): string =>
+const outline = (steps: readonly ReleaseStep[]): string =>
   steps.flatMap((step) => ('name' in step ? `${step.type} ${step.name}` : /note|end/.test(step.type) ? [] : step.type)).join(', ')
 
 function plannerOf(before: Files, after: Files, sharesAddresses: boolean): ReleasePlanner {

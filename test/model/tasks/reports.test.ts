@@ -1,11 +1,11 @@
 import t from 'tap'
-import { awaitsReport, type Gap, type Reports, withoutAssumptions } from '../../../lib/model/tasks/reports.js'
+import { awaitsReport, type NodeReports, type ObservationGap, withoutAssumptions } from '../../../lib/model/tasks/reports.js'
 
 const task = { node: 'n', service: 's', slot: 1, generation: 1 }
 
-function reportsOf(untilMs: number, gap?: Omit<Gap, 'why'>) {
+function reportsOf(untilMs: number, gap?: Omit<ObservationGap, 'why'>) {
   const requested: number[] = []
-  const reports: Reports = {
+  const reports: NodeReports = {
     reportedUntilMs: () => untilMs,
     requestReport: (_node, atMs) => void requested.push(atMs),
     gapsOn: () => new Map(gap ? [['s.1.1', { ...gap, why: 'away' }]] : []),

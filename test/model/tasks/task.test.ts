@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { canAdvance, isTerminal, parseTaskId, rank, taskId, taskStates } from '../../../lib/model/index.js'
+import { canAdvance, isTerminal, parseTaskId, taskId, taskStateRank, taskStates } from '../../../lib/model/index.js'
 
 t.test('states are ordered: no two can each follow the other, and none follows itself', async (t) => {
   for (const from of taskStates) {
     for (const to of taskStates) t.equal(canAdvance(from, to) && canAdvance(to, from), false, `${from} and ${to}`)
   }
-  t.ok(rank('remove') > rank('rejected'))
+  t.ok(taskStateRank('remove') > taskStateRank('rejected'))
 })
 
 t.test('exactly the states after running are terminal', async (t) => {

@@ -1,7 +1,13 @@
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
-import { claimsOf, contest, excludes, lending, yielding } from '../../../lib/model/traffic/handover.js'
+import {
+  cannotRunTogether,
+  claimsConflict,
+  claimsOf,
+  withOutgoingRoutes,
+  withoutClaimed,
+} from '../../../lib/model/traffic/handover.js'
 
 const [process, container] = [{ command: ['x'] }, { image: 'x' }]
 const taskOf = (spec: ServiceSpec) => resolveServiceSpec(spec).resolved.task
@@ -15,15 +21,18 @@ t.test('a service gives up its routes and published ports without a change of it
   ]) {
     const spec = { name: 'a', ...shape }
     const claims = claimsOf(spec)
-    const rest = yielding(spec, [claims])
-    t.strictSame([contest(claims, claims), contest(claimsOf(rest), claims), excludes(claims, claims)], [true, false, false])
+    const rest = withoutClaimed(spec, [claims])
+    t.strictSame(
+      [claimsConflict(claims, claims), claimsConflict(claimsOf(rest), claims), cannotRunTogether(claims, claims)],
+      [true, false, false],
+    )
     t.strictSame(taskOf(rest), taskOf(spec))
   }
 })
 
 t.test('it keeps what nobody else wants', async (t) => {
   const spec = { name: 'a', task: process, ports: [{ published: 80 }], routes: [{ host: 'a.test', port: 80 }] }
-  const rest = claimsOf(yielding(spec, [claimsOf({ name: 'b', task: process, ports: [{ published: 80 }] })]))
+  const rest = claimsOf(withoutClaimed(spec, [claimsOf({ name: 'b', task: process, ports: [{ published: 80 }] })]))
   t.strictSame([rest.routes, rest.published], [['a.test/'], []])
 })
 
@@ -32,7 +41,7 @@ t.test('a lent route whose port is gone follows the wider route, and goes if the
   const admin = { host: 'a.test', path: '/admin', allow: ['10.0.0.0/8'] }
   const next = { name: 'a', task: container, routes: [site] }
   for (const port of [8080, 9000, 'office']) {
-    const lent = lending(next, [
+    const lent = withOutgoingRoutes(next, [
       { ...admin, port },
       { ...admin, host: 'b.test', port: 9000 },
     ])
@@ -46,7 +55,11 @@ t.test('a port of the node and a writable volume exclude a second service', asyn
     claimsOf({ name: 'a', task: { ...container, mounts: [{ type: 'volume', source: 'data', target: '/data', readOnly }] } })
   const bound = claimsOf({ name: 'a', task: process, ports: ['80:80'] })
   t.strictSame(
-    [excludes(bound, bound), excludes(mounting(false), mounting(false)), excludes(mounting(false), mounting(true))],
+    [
+      cannotRunTogether(bound, bound),
+      cannotRunTogether(mounting(false), mounting(false)),
+      cannotRunTogether(mounting(false), mounting(true)),
+    ],
     [true, true, false],
   )
 })

@@ -5,13 +5,13 @@ import { randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { foundKeyring, type Keyring, rotateKeyring } from '../../../lib/model/nodes/keyring.js'
 import {
   DatagramLane,
-  type Packet,
+  type DatagramPacket,
   packetMaxBytes,
   payloadMaxBytes,
   sealBytes,
   UdpSocket,
 } from '../../../lib/overlay/datagram/index.js'
-import { Sealing } from '../../../lib/overlay/datagram/sealing.js'
+import { PacketCipher } from '../../../lib/overlay/datagram/packet-cipher.js'
 import { MemoryDatagrams } from './memory-datagrams.js'
 
 const cluster = 'cluster00001'
@@ -19,7 +19,7 @@ const firstRing = foundKeyring([randomBytes(32), randomBytes(32)], 0)
 
 interface Station {
   readonly lane: DatagramLane
-  readonly heard: Packet[]
+  readonly heard: DatagramPacket[]
   ring: Keyring | undefined
 }
 
@@ -29,7 +29,7 @@ function station(
   node: string,
   o: { ring?: Keyring | undefined; cluster?: string; epoch?: number; sendersMax?: number } = {},
 ): Station {
-  const heard: Packet[] = []
+  const heard: DatagramPacket[] = []
   const self: { ring: Keyring | undefined } = { ring: 'ring' in o ? o.ring : firstRing }
   const lane = new DatagramLane(net.bind(address), {
     node,
@@ -244,8 +244,8 @@ t.test(
   async (t) => {
     const seed = 20_261_121
     const random = seededRandom(seed)
-    const sender = new Sealing({ node: 'aaaaaaaaaaaa', cluster, epoch: 1, keyring: () => firstRing })
-    const receiver = new Sealing({ node: 'bbbbbbbbbbbb', cluster, epoch: 1, keyring: () => firstRing })
+    const sender = new PacketCipher({ node: 'aaaaaaaaaaaa', cluster, epoch: 1, keyring: () => firstRing })
+    const receiver = new PacketCipher({ node: 'bbbbbbbbbbbb', cluster, epoch: 1, keyring: () => firstRing })
     const reasons = new Map<string, number>()
     for (let run = 0; run < 50_000; run++) {
       const sealed = sender.seal(randomBytes(randomBelow(random, 60))) ?? new Uint8Array()
@@ -266,8 +266,8 @@ t.test(
 t.test('a forged sender neither adds nor evicts a derived key, whichever key id it uses', async (t) => {
   const ring = rotateKeyring(firstRing, Buffer.alloc(32, 7), 1)
   const [sender, receiver] = ['aaaaaaaaaaaa', 'bbbbbbbbbbbb'].map(
-    (node) => new Sealing({ node, cluster, epoch: 1, keyring: () => ring }),
-  ) as [Sealing, Sealing]
+    (node) => new PacketCipher({ node, cluster, epoch: 1, keyring: () => ring }),
+  ) as [PacketCipher, PacketCipher]
   const genuine = (): Uint8Array => sender.seal(Buffer.from('x')) as Uint8Array
   t.ok(receiver.open(genuine()).ok)
   t.equal(receiver.keys, 1)
@@ -316,10 +316,10 @@ function mutate(packet: Uint8Array, random: () => number): Uint8Array {
 t.test('senders remembered are bounded: the one silent for longest goes', async (t) => {
   const net = new MemoryDatagrams()
   const b = station(net, 'b:1', 'bbbbbbbbbbbb', { sendersMax: 10 })
-  let sealing: Sealing | undefined
-  const opener = new Sealing({ node: 'bbbbbbbbbbbb', cluster, epoch: 1, keyring: () => firstRing, sendersMax: 10 })
+  let sealing: PacketCipher | undefined
+  const opener = new PacketCipher({ node: 'bbbbbbbbbbbb', cluster, epoch: 1, keyring: () => firstRing, sendersMax: 10 })
   for (let n = 0; n < 1_000; n++) {
-    sealing = new Sealing({ node: String(n).padStart(12, '0'), cluster, epoch: 1, keyring: () => firstRing })
+    sealing = new PacketCipher({ node: String(n).padStart(12, '0'), cluster, epoch: 1, keyring: () => firstRing })
     t.ok(opener.open(sealing.seal(Buffer.from('x')) ?? new Uint8Array()).ok)
   }
   t.equal(opener.senders, 10)
@@ -356,7 +356,7 @@ t.test('over UDP: sealed packets go to and fro, the port is refused when taken, 
     new DatagramLane(await UdpSocket.bind('127.0.0.1:0'), { node, cluster, epoch: 1, keyring: () => firstRing })
   const [a, b] = [await open('aaaaaaaaaaaa'), await open('bbbbbbbbbbbb')]
   t.teardown(() => Promise.all([a.close(), b.close()]))
-  const response = new Promise<Packet>((resolve) => a.onPacket(resolve))
+  const response = new Promise<DatagramPacket>((resolve) => a.onPacket(resolve))
   b.onPacket(({ from, payload }) => b.send(from, Buffer.concat([payload, Buffer.from('!')])))
   a.send(b.address, Buffer.from('ping'))
   const packet = await response
@@ -379,7 +379,7 @@ t.test('over UDP: whatever a stranger sends to the port, nothing comes back', as
   const stranger = createSocket('udp4')
   t.teardown(() => stranger.close())
   stranger.on('message', () => t.fail('it was answered'))
-  const sealed = new Sealing({
+  const sealed = new PacketCipher({
     node: 'aaaaaaaaaaaa',
     cluster,
     epoch: 1,
@@ -404,7 +404,7 @@ t.test('over UDP: whatever a stranger sends to the port, nothing comes back', as
     keyring: () => firstRing,
   })
   t.teardown(() => member.close())
-  const response = new Promise<Packet>((resolve) => member.onPacket(resolve))
+  const response = new Promise<DatagramPacket>((resolve) => member.onPacket(resolve))
   lane.onPacket(({ from, payload }) => lane.send(from, payload))
   member.send(lane.address, Buffer.from('ping'))
   t.equal(text((await response).payload), 'ping')

@@ -3,17 +3,17 @@ import t from 'tap'
 import { pick, type Random, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { natural } from '../../../lib/base/wire/decode.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { defaultSpaceTiming, GossipScope, ownerMaxBytes, ownerMaxRows } from '../../../lib/overlay/gossip/gossip-scope.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
-import type { Delta, Row } from '../../../lib/overlay/gossip/keyspace.js'
+import type { Delta, GossipRow } from '../../../lib/overlay/gossip/keyspace.js'
 import { decodeGossip, encodeGossip, type GossipMessage, gossipMessageMaxBytes } from '../../../lib/overlay/gossip/messages.js'
-import { never } from '../../../lib/overlay/gossip/owner-table.js'
+import { bannedEpoch } from '../../../lib/overlay/gossip/owner-table.js'
+import { claimedEpochMax } from '../../../lib/overlay/gossip/permissions.js'
 import { responsesMaxBytes } from '../../../lib/overlay/gossip/response-budget.js'
-import { claimedEpochMax } from '../../../lib/overlay/gossip/rights.js'
-import { defaultSpaceTiming, ownerMaxBytes, ownerMaxRows, Space } from '../../../lib/overlay/gossip/space.js'
 
 /** A manager that accepts a worker's own rows, and any rows from other managers. */
-function manager(): Space {
-  return new Space({
+function manager(): GossipScope {
+  return new GossipScope({
     scope: 's',
     self: 'm1',
     epoch: 1,
@@ -23,7 +23,7 @@ function manager(): Space {
   })
 }
 
-function heard(space: Space, from: string, message: GossipMessage): GossipMessage[] {
+function heard(space: GossipScope, from: string, message: GossipMessage): GossipMessage[] {
   return space.receive(from, decodeGossip(encodeGossip(message))).map((send) => {
     const bytes = encodeGossip(send.message)
     if (bytes.length > gossipMessageMaxBytes) throw new Error(`an answer of ${bytes.length} bytes`)
@@ -31,14 +31,14 @@ function heard(space: Space, from: string, message: GossipMessage): GossipMessag
   })
 }
 
-function deltas(owner: string, epoch: number, from: number, rows: readonly Row[]): GossipMessage {
+function deltas(owner: string, epoch: number, from: number, rows: readonly GossipRow[]): GossipMessage {
   const to = rows.at(-1)?.version ?? from
   const delta: Delta = { owner, epoch, from, to, gc: 0, max: to, reset: false, rows }
   return { type: 'deltas', scope: 's', deltas: [delta], push: true }
 }
 
 /** A flood of rows: three of 16 KB per message. */
-function flood(space: Space, epoch: number, messages: number): void {
+function flood(space: GossipScope, epoch: number, messages: number): void {
   for (let at = 0; at < messages; at++) {
     const rows = [1, 2, 3].map((step) => {
       const version = at * 3 + step
@@ -63,7 +63,7 @@ t.test('a worker that exceeds its size limit is dropped until it restarts', asyn
 t.test('one-byte rows count against the row limit, since each takes hundreds of bytes of memory', async (t) => {
   const space = manager()
   for (let from = 0; from <= ownerMaxRows && space.overfull === 0; from += 1_000) {
-    const rows = Array.from({ length: 1_000 }, (_, at): Row => {
+    const rows = Array.from({ length: 1_000 }, (_, at): GossipRow => {
       const version = from + at + 1
       return { table: 'l', key: version.toString(36), version, value: Uint8Array.of(1) }
     })
@@ -78,7 +78,7 @@ t.test('unconfirmed rows still count against the limit after repeated resets', a
   const messages = Math.ceil(ownerMaxBytes / 48_000) + 50
   for (let gc = 10; gc < messages + 10; gc++) {
     const rows = [1, 2, 3].map(
-      (version): Row => ({ table: 'l', key: `${gc}-${version}`, version, value: new Uint8Array(16_000) }),
+      (version): GossipRow => ({ table: 'l', key: `${gc}-${version}`, version, value: new Uint8Array(16_000) }),
     )
     const delta: Delta = { owner: 'w1', epoch: 1, from: 0, to: 3, gc, max: 2 ** 40, reset: true, rows }
     heard(space, 'w1', { type: 'deltas', scope: 's', deltas: [delta], push: true })
@@ -99,10 +99,10 @@ function leastMs(rounds: number, action: (round: number) => void): number {
 }
 
 /** A manager filled with rows of w1, and the version of the last row. */
-function holding(rows: number): Space {
+function holding(rows: number): GossipScope {
   const space = manager()
   for (let from = 0; from < rows; from += 1_000) {
-    const some = Array.from({ length: Math.min(1_000, rows - from) }, (_, at): Row => {
+    const some = Array.from({ length: Math.min(1_000, rows - from) }, (_, at): GossipRow => {
       const version = from + at + 1
       return { table: 'l', key: version.toString(36), version, value: Uint8Array.of(1) }
     })
@@ -113,7 +113,7 @@ function holding(rows: number): Space {
 }
 
 /** The next version of w1, with all earlier tombstones purged. */
-function forgetting(version: number, rows: readonly Row[]): GossipMessage {
+function forgetting(version: number, rows: readonly GossipRow[]): GossipMessage {
   const [from, gc] = [version - 1, version - 1]
   const delta: Delta = { owner: 'w1', epoch: 1, from, to: version, gc, max: version, reset: false, rows }
   return { type: 'deltas', scope: 's', deltas: [delta], push: true }
@@ -237,7 +237,14 @@ function repeated(owner: string, summary: { readonly epoch: number; readonly gc:
 t.test('a reader that lies about an owner’s epoch cannot silence that owner', async (t) => {
   for (const epoch of [2 ** 51 - 1, 2 ** 51, claimedEpochMax - 1, claimedEpochMax]) {
     const space = manager()
-    const other = new Space({ scope: 's', self: 'w2', epoch: 5, part: 'author', random: seededRandom(2), accepts: () => true })
+    const other = new GossipScope({
+      scope: 's',
+      self: 'w2',
+      epoch: 5,
+      part: 'author',
+      random: seededRandom(2),
+      accepts: () => true,
+    })
     space.readers(['w1'])
     const owners = [{ owner: 'w2', epoch, gc: 0, max: 9 }]
     heard(space, 'w1', { type: 'digest', scope: 's', range: { of: 'listed' }, answer: 'is-answer', owners })
@@ -301,8 +308,8 @@ t.test('a node cannot learn a holder’s versions of other owners by naming them
 })
 
 /** A manager that receives many owners at once, all of which are then removed. */
-function afterRemovals(count: number, self = 'm1'): Space {
-  const space = new Space({
+function afterRemovals(count: number, self = 'm1'): GossipScope {
+  const space = new GossipScope({
     scope: 's',
     self,
     epoch: 1,
@@ -321,13 +328,13 @@ t.test('comparisons fit the message limit after thousands of nodes were removed'
   t.equal(responses.length, 1)
   const [digest] = responses as [GossipMessage & { type: 'digest' }]
   t.notOk(
-    digest.owners.some(({ epoch }) => epoch === never),
+    digest.owners.some(({ epoch }) => epoch === bannedEpoch),
     'and does not list them: raft tells everybody',
   )
 })
 
 /** Runs m1 and m2 for ten seconds as each other's only partner. */
-function converse(m1: Space, m2: Space): void {
+function converse(m1: GossipScope, m2: GossipScope): void {
   m1.partners(['m2'])
   m2.partners(['m1'])
   let messages = 0
@@ -351,7 +358,9 @@ t.test('a peer that keeps sending a removed node’s rows is not asked for more'
   const [behind, space] = [afterRemovals(0, 'm2'), afterRemovals(10)]
   for (let number = 0; number < 10; number++) {
     const owner = `worker${number}`.padEnd(12, 'x')
-    const rows = [1, 2, 3].map((version): Row => ({ table: 't', key: `${version}`, version, value: new Uint8Array(15_000) }))
+    const rows = [1, 2, 3].map(
+      (version): GossipRow => ({ table: 't', key: `${version}`, version, value: new Uint8Array(15_000) }),
+    )
     heard(behind, owner, deltas(owner, 1, 0, rows))
   }
   behind.write('t', 'own', Uint8Array.of(1))
@@ -363,11 +372,16 @@ t.test('a peer that keeps sending a removed node’s rows is not asked for more'
 
 t.test('two holders with conflicting histories of one epoch do not loop', async (t) => {
   const [one, other] = [afterRemovals(0), afterRemovals(0, 'm2')]
-  const deliver = (space: Space, delta: Partial<Delta>): void => {
+  const deliver = (space: GossipScope, delta: Partial<Delta>): void => {
     const full: Delta = { owner: 'w1', epoch: 5, from: 0, to: 1, gc: 0, max: 1, reset: false, rows: [], ...delta }
     heard(space, 'w1', { type: 'deltas', scope: 's', deltas: [full], push: true })
   }
-  const row = (version: number, size: number): Row => ({ table: 't', key: `${version}`, version, value: new Uint8Array(size) })
+  const row = (version: number, size: number): GossipRow => ({
+    table: 't',
+    key: `${version}`,
+    version,
+    value: new Uint8Array(size),
+  })
   deliver(one, { gc: 1_000, max: 1_000, rows: [row(1, 1)] })
   for (let version = 1; version <= 30; version++)
     deliver(other, { from: version - 1, to: version, max: 30, rows: [row(version, 16_000)] })

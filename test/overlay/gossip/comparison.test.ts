@@ -2,22 +2,22 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
-import { Comparison, ownersPerDigest } from '../../../lib/overlay/gossip/comparison.js'
+import { DigestComparison, ownersPerDigest } from '../../../lib/overlay/gossip/comparison.js'
+import { GossipScope } from '../../../lib/overlay/gossip/gossip-scope.js'
 import { encodeGossip, type GossipMessage } from '../../../lib/overlay/gossip/messages.js'
-import { never, OwnerTable } from '../../../lib/overlay/gossip/owner-table.js'
-import { type Part, Rights } from '../../../lib/overlay/gossip/rights.js'
-import { Space } from '../../../lib/overlay/gossip/space.js'
+import { bannedEpoch, OwnerTable } from '../../../lib/overlay/gossip/owner-table.js'
+import { GossipPermissions, type GossipRole } from '../../../lib/overlay/gossip/permissions.js'
 
 interface Side {
   readonly id: string
   readonly ownerTable: OwnerTable
-  readonly comparison: Comparison
+  readonly comparison: DigestComparison
 }
 
-function side(id: string, part: Part = 'holder'): Side {
+function side(id: string, part: GossipRole = 'holder'): Side {
   const ownerTable = new OwnerTable(id, 1)
-  const rights = new Rights({ self: id, part, accepts: () => true })
-  return { id, ownerTable, comparison: new Comparison({ scope: 's', ownerTable, rights, random: seededRandom(1) }) }
+  const rights = new GossipPermissions({ self: id, part, accepts: () => true })
+  return { id, ownerTable, comparison: new DigestComparison({ scope: 's', ownerTable, rights, random: seededRandom(1) }) }
 }
 
 /** Adds rows as if their owner had sent them. */
@@ -97,7 +97,7 @@ t.test('with many owners, a digest lists only the buckets that differ', async (t
 t.test('a node that joined after an owner’s removal compares equal to nodes that refuse the owner', async (t) => {
   const [a, b] = alike(10)
   hear(a, 'removed', 3)
-  a.ownerTable.drop('removed', never)
+  a.ownerTable.drop('removed', bannedEpoch)
   t.same(compare(a, b), ['fingerprint'])
   hear(b, 'removed', 3)
   t.not(compare(a, b).length, 1, 'a node that still holds the owner differs')
@@ -155,8 +155,8 @@ t.test('fingerprints are equal exactly where the same is held, in whatever order
   t.ok(equal > 20, 'both kinds were met')
 })
 
-function spaceOf(self: string, part: Part): Space {
-  return new Space({ scope: 's', self, epoch: 1, part, random: seededRandom(3), accepts: () => true })
+function spaceOf(self: string, part: GossipRole): GossipScope {
+  return new GossipScope({ scope: 's', self, epoch: 1, part, random: seededRandom(3), accepts: () => true })
 }
 
 t.test('a new partner is compared with at once, and nobody else in its place', async (t) => {

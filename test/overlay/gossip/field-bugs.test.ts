@@ -2,9 +2,9 @@
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { ownersPerDigest } from '../../../lib/overlay/gossip/comparison.js'
+import { GossipScope } from '../../../lib/overlay/gossip/gossip-scope.js'
 import { Keyspace } from '../../../lib/overlay/gossip/keyspace.js'
 import { gossipMessageMaxBytes } from '../../../lib/overlay/gossip/messages.js'
-import { Space } from '../../../lib/overlay/gossip/space.js'
 import { GossipNet } from './gossip-net.js'
 
 const idOf = (number: number): string => `n${String(number).padStart(11, '0')}`
@@ -106,7 +106,7 @@ t.test('while a node that joins takes 10,000 rows in, a row written elsewhere re
 
 t.test('local updates go first, and relayed updates stay within the flush budget (moby#50193)', async (t) => {
   const random = seededRandom(3)
-  const space = new Space({ scope: 's', self: 'm1', epoch: 1, part: 'holder', random, accepts: () => true })
+  const space = new GossipScope({ scope: 's', self: 'm1', epoch: 1, part: 'holder', random, accepts: () => true })
   space.partners(['m2'])
   space.tick(0)
   const writers = Array.from({ length: 20 }, (_each, number) => idOf(number))

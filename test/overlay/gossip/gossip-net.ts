@@ -1,11 +1,11 @@
 /** Many spaces of one scope and the network between them, in virtual time; every message is encoded and decoded. */
 import { type Random, seededRandom } from '../../../lib/base/random.js'
+import { GossipScope, type GossipTiming, type OutgoingGossip } from '../../../lib/overlay/gossip/gossip-scope.js'
 import { decodeGossip, encodeGossip, type GossipMessage } from '../../../lib/overlay/gossip/messages.js'
-import { type Send, Space, type SpaceTiming } from '../../../lib/overlay/gossip/space.js'
 
 export interface NetNode {
   readonly id: string
-  readonly space: Space
+  readonly space: GossipScope
   readonly epoch: number
   /** The state rebuilt from the changes reported so far. */
   readonly watched: Map<string, string>
@@ -16,7 +16,7 @@ const stepMs = 100
 export class GossipNet {
   readonly random: Random
   readonly nodes = new Map<string, NetNode>()
-  readonly #timing: Partial<SpaceTiming>
+  readonly #timing: Partial<GossipTiming>
   readonly #side = new Map<string, number>()
   /** The largest message so far, encoded. */
   largestBytes = 0
@@ -26,13 +26,13 @@ export class GossipNet {
   /** Returns true for messages to drop. */
   loses: (from: string, to: string, message: GossipMessage) => boolean = () => false
 
-  constructor(seed: number, timing: Partial<SpaceTiming> = {}) {
+  constructor(seed: number, timing: Partial<GossipTiming> = {}) {
     this.random = seededRandom(seed)
     this.#timing = timing
   }
 
   start(id: string, epoch = 1): NetNode {
-    const space = new Space({
+    const space = new GossipScope({
       scope: 'test',
       self: id,
       epoch,
@@ -107,7 +107,7 @@ export class GossipNet {
     for (const { space } of this.nodes.values()) space.partners(ids)
   }
 
-  #deliver(from: string, sends: readonly Send[]): void {
+  #deliver(from: string, sends: readonly OutgoingGossip[]): void {
     const queue = sends.map((send) => ({ from, ...send }))
     for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
       const { from: sender, to, message } = next

@@ -6,10 +6,10 @@ import { seededRandom } from '../../../lib/base/random.js'
 import { string } from '../../../lib/base/wire/decode.js'
 import { encode } from '../../../lib/base/wire/index.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { Gossip, type Table } from '../../../lib/overlay/gossip/index.js'
+import { Gossip, type GossipTable } from '../../../lib/overlay/gossip/index.js'
 import type { Delta } from '../../../lib/overlay/gossip/keyspace.js'
 import { decodeGossip, deltaMessages, encodeGossip, type GossipMessage } from '../../../lib/overlay/gossip/messages.js'
-import type { Part } from '../../../lib/overlay/gossip/rights.js'
+import type { GossipRole } from '../../../lib/overlay/gossip/permissions.js'
 
 const scope = 'network'
 const delayMs = 50
@@ -24,7 +24,7 @@ export class Links {
   /** Everything that was sent since this was emptied. */
   sent: { readonly from: string; readonly type: GossipMessage['type']; readonly bytes: number }[] = []
 
-  add(self: string, part: Part): Gossip {
+  add(self: string, part: GossipRole): Gossip {
     const { clock } = this
     const gossip = new Gossip({
       self,
@@ -91,7 +91,7 @@ export class Links {
     return owners.every((owner) => Number(rows.get(owner, 'service0000a.0')) === this.#versions.get(owner))
   }
 
-  table(node: string): Table<string> {
+  table(node: string): GossipTable<string> {
     return (this.#nodes.get(node) as Gossip).table(scope, 'endpoints', string)
   }
 }

@@ -1,17 +1,17 @@
 /** What a manager pushes to readers and other managers while one worker writes constantly. Times are virtual. */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
-import type { Row } from '../../../lib/overlay/gossip/keyspace.js'
+import { GossipScope } from '../../../lib/overlay/gossip/gossip-scope.js'
+import type { GossipRow } from '../../../lib/overlay/gossip/keyspace.js'
 import { encodeGossip, type GossipMessage } from '../../../lib/overlay/gossip/messages.js'
-import { Space } from '../../../lib/overlay/gossip/space.js'
 
 const flushMs = 100
 
 /** Worker w1 writes, and m1 relays to m2 and reader r1. The reader compares as rarely as it would with a thousand owners. */
 function relay() {
   const random = seededRandom(7)
-  const space = (self: string, part: 'holder' | 'reader'): Space =>
-    new Space({
+  const space = (self: string, part: 'holder' | 'reader'): GossipScope =>
+    new GossipScope({
       scope: 's',
       self,
       epoch: 1,
@@ -32,8 +32,8 @@ function relay() {
   const messages: { readonly from: string; readonly to: string; readonly message: GossipMessage }[] = []
   let nowMs = 0
   return {
-    writer: spaces.get('w1') as Space,
-    reader: spaces.get('r1') as Space,
+    writer: spaces.get('w1') as GossipScope,
+    reader: spaces.get('r1') as GossipScope,
     /** All messages sent during the given flushes. Calls `write` before each flush. */
     run(flushes: number, write: (flush: number) => void = () => undefined) {
       messages.length = 0
@@ -51,7 +51,7 @@ function relay() {
       }
     },
     /** The rows of w1 that m1 pushed, including repeats. */
-    pushedTo: (node: string): readonly Row[] =>
+    pushedTo: (node: string): readonly GossipRow[] =>
       messages.flatMap(({ from, to, message }) =>
         from === 'm1' && to === node && message.type === 'deltas' && message.push
           ? message.deltas.flatMap(({ owner, rows }) => (owner === 'w1' ? rows : []))

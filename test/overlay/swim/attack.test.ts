@@ -5,13 +5,13 @@
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { pick, type Random, randomBelow, seededRandom } from '../../../lib/base/random.js'
-import { coordinateMaxMs, moved, origin } from '../../../lib/overlay/swim/coordinate.js'
+import { coordinateMaxMs, originCoordinate, updateCoordinate } from '../../../lib/overlay/swim/coordinate.js'
 import {
   type MemberRecord,
-  type Packet,
   resolveSwimOptions,
   SwimCore,
   type SwimMessage,
+  type SwimPacket,
 } from '../../../lib/overlay/swim/index.js'
 import { numberMax } from '../../../lib/overlay/swim/member.js'
 import { decodePacket, encodePacket } from '../../../lib/overlay/swim/swim-codec.js'
@@ -26,7 +26,7 @@ function record(id: NodeId, more: Partial<MemberRecord> = {}): MemberRecord {
   return { id, epoch: 1, incarnation: 1, state: 'alive', profileVersion: 1, profile, accusations: [], ...more }
 }
 
-function packet(to: NodeId, message: SwimMessage, records: readonly MemberRecord[] = []): Packet {
+function packet(to: NodeId, message: SwimMessage, records: readonly MemberRecord[] = []): SwimPacket {
   return { to, from: thief, epoch: 1, incarnation: 1, message, records }
 }
 
@@ -40,7 +40,7 @@ function target() {
     random: seededRandom(1),
   })
   let nowMs = 0
-  const sent: Packet[] = []
+  const sent: SwimPacket[] = []
   const carry = (effects: ReturnType<SwimCore['tick']>): void => {
     for (const effect of effects) if (effect.type === 'send') sent.push(decodePacket(encodePacket(effect.packet)))
   }
@@ -142,10 +142,10 @@ t.test('out-of-range coordinates are refused, and our own coordinate stays in ra
   })
   t.throws(() => decodePacket(encodePacket(packet(victim, ack(3e38)))), { code: 'ERR_SKEIN_BAD_MESSAGE' })
   const random = seededRandom(2)
-  let own = origin
+  let own = originCoordinate
   for (let round = 0; round < 10_000; round++) {
     const edge = random() < 0.5 ? coordinateMaxMs : -coordinateMaxMs
-    own = moved(
+    own = updateCoordinate(
       own,
       { position: new Array<number>(8).fill(edge), heightMs: coordinateMaxMs, error: 0 },
       random() * 60_000,
@@ -256,7 +256,7 @@ t.test('all members recover from forged accusations once the forger stops', asyn
 })
 
 /** A well-formed packet of any type, with boundary values for its numbers. */
-function wild(random: Random): Packet {
+function wild(random: Random): SwimPacket {
   const number = (): number => pick(random, [0, 1, 2, 3, 7, 100, 0xffff, 2 ** 31, numberMax - 1, numberMax]) as number
   const id = (): NodeId => idOf(randomBelow(random, 12))
   const some = <T>(make: () => T): T[] => Array.from({ length: randomBelow(random, 6) }, make)

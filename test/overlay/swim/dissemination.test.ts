@@ -2,15 +2,15 @@
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import { origin } from '../../../lib/overlay/swim/coordinate.js'
+import { originCoordinate } from '../../../lib/overlay/swim/coordinate.js'
 import {
-  type Effect,
   type MemberRecord,
-  type Packet,
   Roster,
   resolveSwimOptions,
   SwimCore,
+  type SwimEffect,
   type SwimMessage,
+  type SwimPacket,
 } from '../../../lib/overlay/swim/index.js'
 import { broadcast, detectDeath, healPartition, OverlaySim, restartAll, restartOne } from '../../lab/sim/overlay/index.js'
 import { alive, Lonely } from './lonely.js'
@@ -35,13 +35,13 @@ function startedCore(members: number): SwimCore {
   return core
 }
 
-function packet(from: number, message: SwimMessage, records: readonly MemberRecord[] = []): Packet {
+function packet(from: number, message: SwimMessage, records: readonly MemberRecord[] = []): SwimPacket {
   return { to: nodeId(1), from: nodeId(from), epoch: 1, incarnation: 1, message, records }
 }
 
 /** Runs the timers until `untilMs`, with all members except the dead answering pings. Returns the effects with their times. */
-function elapse(core: SwimCore, untilMs: number): { readonly atMs: number; readonly effect: Effect }[] {
-  const done: { atMs: number; effect: Effect }[] = []
+function elapse(core: SwimCore, untilMs: number): { readonly atMs: number; readonly effect: SwimEffect }[] {
+  const done: { atMs: number; effect: SwimEffect }[] = []
   while (core.wakeAtMs <= untilMs) {
     const atMs = core.wakeAtMs
     const effects = core.tick(atMs)
@@ -50,14 +50,14 @@ function elapse(core: SwimCore, untilMs: number): { readonly atMs: number; reado
       if (effect.type !== 'send' || effect.packet.message.type !== 'ping') continue
       const { to, message } = effect.packet
       if (core.record(to)?.state === 'dead') continue
-      const ack: SwimMessage = { type: 'ack', seq: message.seq, digest: core.digest, coordinate: origin }
+      const ack: SwimMessage = { type: 'ack', seq: message.seq, digest: core.digest, coordinate: originCoordinate }
       core.receive(atMs, { to: nodeId(1), from: to, epoch: 1, incarnation: 1, message: ack, records: [] }, 'datagram')
     }
   }
   return done
 }
 
-function sent(effects: readonly Effect[], type: SwimMessage['type']): Packet[] {
+function sent(effects: readonly SwimEffect[], type: SwimMessage['type']): SwimPacket[] {
   return effects.flatMap((effect) => (effect.type === 'send' && effect.packet.message.type === type ? [effect.packet] : []))
 }
 

@@ -3,12 +3,12 @@ import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import {
-  type Effect,
   type MemberRecord,
-  type Packet,
   Roster,
   resolveSwimOptions,
   SwimCore,
+  type SwimEffect,
+  type SwimPacket,
 } from '../../../lib/overlay/swim/index.js'
 import { keepPeace, OverlaySim, pauseRepeatedly } from '../../lab/sim/overlay/index.js'
 import { eventsDuring, others } from './watching.js'
@@ -193,12 +193,12 @@ t.test('a member that stalls after a ping still leaves its relays time to answer
     roster: new Roster(records),
   })
   core.start(0)
-  const sent = (effects: readonly Effect[]): Packet['message'][] =>
+  const sent = (effects: readonly SwimEffect[]): SwimPacket['message'][] =>
     effects.flatMap((effect) => (effect.type === 'send' ? [effect.packet.message] : []))
   // No peer answers. The member runs on time until its first ping, then stalls for far longer than a probe lasts.
   while (!sent(core.tick(core.wakeAtMs)).some(({ type }) => type === 'ping'));
   core.tick(core.wakeAtMs + 20_000)
-  let requests: Packet['message'][] = []
+  let requests: SwimPacket['message'][] = []
   while (requests.length === 0) requests = sent(core.tick(core.wakeAtMs)).filter(({ type }) => type === 'ping-req')
   for (const message of requests)
     t.ok(message.type === 'ping-req' && message.remainingMs > 0 && message.remainingMs <= 1000, JSON.stringify(message))

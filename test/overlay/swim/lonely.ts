@@ -2,14 +2,14 @@ import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import {
   type Accusation,
-  type Effect,
   type MemberRecord,
-  type Packet,
   type PeerEvidence,
   Roster,
   resolveSwimOptions,
   SwimCore,
+  type SwimEffect,
   type SwimMessage,
+  type SwimPacket,
 } from '../../../lib/overlay/swim/index.js'
 
 export function nodeId(number: number): NodeId {
@@ -35,7 +35,7 @@ export class Lonely {
   readonly triages: NodeId[] = []
   /** The neighbours' addresses, as last announced. */
   neighbours: (string | undefined)[] = []
-  #sent: Packet[] = []
+  #sent: SwimPacket[] = []
 
   /** `gone` lists the members remembered as dead or left. */
   constructor(size: number, swim = resolveSwimOptions(), gone: readonly MemberRecord[] = []) {
@@ -46,7 +46,7 @@ export class Lonely {
   }
 
   /** Lets time pass, punctually; returns what was sent. */
-  pass(durationMs: number): Packet[] {
+  pass(durationMs: number): SwimPacket[] {
     const end = this.nowMs + durationMs
     while (this.core.wakeAtMs <= end) {
       this.nowMs = Math.max(this.nowMs, this.core.wakeAtMs)
@@ -57,25 +57,25 @@ export class Lonely {
   }
 
   /** Simulates a stall, so that the next timer fires late. */
-  stall(lateMs: number): Packet[] {
+  stall(lateMs: number): SwimPacket[] {
     this.nowMs = Math.max(this.nowMs, this.core.wakeAtMs) + lateMs
     this.#take(this.core.tick(this.nowMs))
     return this.#sent.splice(0)
   }
 
-  receive(from: number, message: SwimMessage, records: readonly MemberRecord[] = []): Packet[] {
+  receive(from: number, message: SwimMessage, records: readonly MemberRecord[] = []): SwimPacket[] {
     const packet = { to: nodeId(1), from: nodeId(from), epoch: 1, incarnation: 1, message, records }
     this.#take(this.core.receive(this.nowMs, packet, 'datagram'))
     return this.#sent.splice(0)
   }
 
   /** Sends that member a sync request, so that its briefs are accepted afterwards. */
-  requestSync(number: number): Packet[] {
+  requestSync(number: number): SwimPacket[] {
     this.#take(this.core.join(this.nowMs, [nodeId(number)]))
     return this.#sent.splice(0)
   }
 
-  evidence(peer: NodeId, saw: PeerEvidence): Packet[] {
+  evidence(peer: NodeId, saw: PeerEvidence): SwimPacket[] {
     this.#take(this.core.evidence(this.nowMs, peer, saw))
     return this.#sent.splice(0)
   }
@@ -84,7 +84,7 @@ export class Lonely {
     return this.core.member(nodeId(number))?.state
   }
 
-  #take(effects: readonly Effect[]): void {
+  #take(effects: readonly SwimEffect[]): void {
     for (const effect of effects) {
       if (effect.type === 'send') this.#sent.push(effect.packet)
       if (effect.type === 'triage') this.triages.push(effect.peer)
@@ -94,8 +94,8 @@ export class Lonely {
 }
 
 export function of<T extends SwimMessage['type']>(
-  packets: readonly Packet[],
+  packets: readonly SwimPacket[],
   type: T,
-): (Packet & { message: Extract<SwimMessage, { type: T }> })[] {
+): (SwimPacket & { message: Extract<SwimMessage, { type: T }> })[] {
   return packets.filter((packet) => packet.message.type === type) as never
 }

@@ -4,17 +4,24 @@ import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { decode, encode } from '../../../lib/base/wire/index.js'
 import { Awareness } from '../../../lib/overlay/swim/awareness.js'
-import { moved, origin, roundTripMs } from '../../../lib/overlay/swim/coordinate.js'
+import { originCoordinate, roundTripMs, updateCoordinate } from '../../../lib/overlay/swim/coordinate.js'
 import { Credibility } from '../../../lib/overlay/swim/credibility.js'
-import { Damper } from '../../../lib/overlay/swim/damping.js'
+import { FlapDamper } from '../../../lib/overlay/swim/damping.js'
 import { type Accusation, type MemberRecord, mergeAccusations } from '../../../lib/overlay/swim/member.js'
 import { MemberTable, Roster } from '../../../lib/overlay/swim/member-table.js'
 import { resolveSwimOptions } from '../../../lib/overlay/swim/options.js'
 import { ProbeOrder } from '../../../lib/overlay/swim/probe-order.js'
-import { RoundTrips } from '../../../lib/overlay/swim/round-trips.js'
+import { PingRoundTrips } from '../../../lib/overlay/swim/round-trips.js'
 import { Rumours } from '../../../lib/overlay/swim/rumours.js'
-import { dated, goneTimesOf, readSnapshot, rosterOf, snapshotOf, stillRemembered } from '../../../lib/overlay/swim/snapshot.js'
-import { type Case, deadAtMs } from '../../../lib/overlay/swim/suspicion.js'
+import {
+  goneTimesOf,
+  readSnapshot,
+  rosterOf,
+  snapshotOf,
+  stillRemembered,
+  withGoneTimes,
+} from '../../../lib/overlay/swim/snapshot.js'
+import { deadAtMs, type SuspicionState } from '../../../lib/overlay/swim/suspicion.js'
 import { SwimCore } from '../../../lib/overlay/swim/swim-core.js'
 import { type Timer, Timers } from '../../../lib/overlay/swim/timers.js'
 
@@ -29,7 +36,7 @@ function record(number: number, change: Partial<MemberRecord> = {}): MemberRecor
 
 const options = resolveSwimOptions()
 const silent = (count: number): Accusation[] => Array.from({ length: count }, (_, by) => ({ by: nodeId(by), saw: 'silent' }))
-const evidence: Case = {
+const evidence: SuspicionState = {
   credible: silent(1),
   members: 100,
   sinceMs: 1000,
@@ -41,7 +48,7 @@ const evidence: Case = {
 
 t.test('the end of a suspicion, case by case', async (t) => {
   const refused = (count: number): Accusation[] => silent(count).map(({ by }) => ({ by, saw: 'refused' }))
-  const table: readonly [string, Partial<Case>, number][] = [
+  const table: readonly [string, Partial<SuspicionState>, number][] = [
     ['one accuser: the longest', {}, 1000 + 24_000],
     ['three confirmations: the shortest', { credible: silent(4) }, 1000 + 4000],
     ['more do not shorten it', { credible: silent(5) }, 1000 + 4000],
@@ -90,7 +97,7 @@ t.test('every slot is drawn once per round, also those that were added meanwhile
 })
 
 t.test('a ping waits for three times what pings take, within its bounds', async (t) => {
-  const trips = new RoundTrips()
+  const trips = new PingRoundTrips()
   t.equal(trips.pingTimeoutMs(100, 500), 500, 'nothing known')
   for (let sample = 0; sample < 100; sample++) trips.add(1)
   t.equal(trips.pingTimeoutMs(100, 500), 100)
@@ -250,14 +257,15 @@ t.test('coordinates learn the round trips of a plane', async (t) => {
     const [[ax, ay], [bx, by]] = [positions[a] as readonly [number, number], positions[b] as readonly [number, number]]
     return 2 + Math.hypot(ax - bx, ay - by)
   }
-  const at = positions.map(() => origin)
+  const at = positions.map(() => originCoordinate)
   for (let round = 0; round < 4000; round++) {
     const [a, b] = [Math.floor(random() * 12), Math.floor(random() * 12)]
-    if (a !== b) at[a] = moved(at[a] ?? origin, at[b] ?? origin, trip(a, b), random)
+    if (a !== b) at[a] = updateCoordinate(at[a] ?? originCoordinate, at[b] ?? originCoordinate, trip(a, b), random)
   }
   const errors: number[] = []
   for (let a = 0; a < 12; a++)
-    for (let b = 0; b < a; b++) errors.push(Math.abs(roundTripMs(at[a] ?? origin, at[b] ?? origin) - trip(a, b)) / trip(a, b))
+    for (let b = 0; b < a; b++)
+      errors.push(Math.abs(roundTripMs(at[a] ?? originCoordinate, at[b] ?? originCoordinate) - trip(a, b)) / trip(a, b))
   errors.sort((x, y) => x - y)
   t.ok((errors[errors.length >> 1] as number) < 0.1, `median error ${errors[errors.length >> 1]}`)
 })
@@ -278,7 +286,7 @@ t.test('a member that accuses five live members in a minute is ignored for a min
 })
 
 t.test('a member that failed five times in a row is damped until its penalty has faded', async (t) => {
-  const damper = new Damper()
+  const damper = new FlapDamper()
   for (let failure = 0; failure < 5; failure++) damper.penalise(nodeId(1), 0)
   t.ok(damper.isDamped(nodeId(1), 60_000))
   t.strictSame(damper.prune(60_000), [])
@@ -304,11 +312,11 @@ t.test('accusations by live members survive the limit, and credible accusations 
 
 t.test('a tombstone expires after a day, however often the peer restarts', async (t) => {
   const dayMs = 86_400_000
-  let saved = dated(snapshotOf([record(1), record(2, { state: 'dead' }), record(3, { state: 'left' })]), new Map(), 1_000)
+  let saved = withGoneTimes(snapshotOf([record(1), record(2, { state: 'dead' }), record(3, { state: 'left' })]), new Map(), 1_000)
   for (let hour = 1; hour < 24; hour++) {
     saved = stillRemembered(saved, hour * 3_600_000, dayMs)
     t.equal(saved.members.length, 3)
-    saved = dated(saved, goneTimesOf(saved), hour * 3_600_000)
+    saved = withGoneTimes(saved, goneTimesOf(saved), hour * 3_600_000)
   }
   t.strictSame(
     stillRemembered(saved, 1_000 + dayMs, dayMs).members.map(({ id }) => id),

@@ -1,7 +1,7 @@
 /** Rules of the core that group tests cannot check, because most groups do nearly as well without any one rule. */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
-import { type MemberRecord, type Profile, packetBytes, roundTripMs } from '../../../lib/overlay/swim/index.js'
+import { type MemberProfile, type MemberRecord, packetBytes, roundTripMs } from '../../../lib/overlay/swim/index.js'
 import { bucketOf } from '../../../lib/overlay/swim/member-table.js'
 import { alive, Lonely, nodeId, of, suspect } from './lonely.js'
 
@@ -267,7 +267,7 @@ t.test('a neighbour that starts again at another address before anybody missed i
   t.same(one.neighbours, ['h2:1', 'h3:1', 'h4:1'])
   const moved = (number: number, address: string): MemberRecord => {
     const { profile, ...rest } = alive(number)
-    return { ...rest, epoch: 2, profile: { ...(profile as Profile), address } }
+    return { ...rest, epoch: 2, profile: { ...(profile as MemberProfile), address } }
   }
   one.receive(2, { type: 'gossip' }, [moved(3, 'elsewhere:1')])
   t.same(one.neighbours, ['h2:1', 'elsewhere:1', 'h4:1'])

@@ -4,11 +4,11 @@ import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import {
   type MemberRecord,
-  type Packet,
   packetBytes,
   Roster,
   resolveSwimOptions,
   SwimCore,
+  type SwimPacket,
 } from '../../../lib/overlay/swim/index.js'
 import { OverlaySim } from '../../lab/sim/overlay/index.js'
 import { alive, Lonely, nodeId, of, suspect } from './lonely.js'
@@ -131,7 +131,7 @@ t.test('endless small requests are answered without using the budget reserved fo
   for (const at of [1, 2]) core.evidence(0, idAt(at), 'linked')
   const bytesOf = (effects: ReturnType<SwimCore['tick']>): number =>
     effects.reduce((sum, effect) => sum + (effect.type === 'send' ? packetBytes(effect.packet) : 0), 0)
-  const hear = (nowMs: number, at: number, message: Packet['message']): number =>
+  const hear = (nowMs: number, at: number, message: SwimPacket['message']): number =>
     bytesOf(core.receive(nowMs, { to: idAt(0), from: idAt(at), epoch: 1, incarnation: 1, message, records: [] }, 'link'))
   const few = Array.from({ length: 8 }, (_, at) => idAt(at + 10))
   let offered = 0

@@ -4,7 +4,7 @@ import { isSkeinError } from '../../../lib/base/errors.js'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { coordinateMaxMs } from '../../../lib/overlay/swim/coordinate.js'
 import type { MemberRecord } from '../../../lib/overlay/swim/member.js'
-import type { Packet, SwimMessage } from '../../../lib/overlay/swim/messages.js'
+import type { SwimMessage, SwimPacket } from '../../../lib/overlay/swim/messages.js'
 import { packetBytes } from '../../../lib/overlay/swim/record-bytes.js'
 import { decodePacket, encodePacket } from '../../../lib/overlay/swim/swim-codec.js'
 
@@ -62,7 +62,7 @@ const message: fc.Arbitrary<SwimMessage> = fc.oneof(
   }),
   shape({ type: type('pull'), ids: fc.array(id, { maxLength: 20 }) }),
 )
-const packet: fc.Arbitrary<Packet> = shape({
+const packet: fc.Arbitrary<SwimPacket> = shape({
   to: id,
   from: id,
   epoch: from1,

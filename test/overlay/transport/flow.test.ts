@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Outlet, StreamReader, windowBytes } from '../../../lib/overlay/transport/flow.js'
+import { StreamReader, StreamWriter, windowBytes } from '../../../lib/overlay/transport/flow.js'
 import { failure } from './support.js'
 
 t.test('credit goes back once half of the window was taken, all of it in the end', async (t) => {
@@ -46,7 +46,7 @@ t.test('an error at the end comes after the items, a failure instead of them', a
 })
 
 t.test('a writer waits without credit and goes on with it, or when released', async (t) => {
-  const outlet = new Outlet()
+  const outlet = new StreamWriter()
   await outlet.ready()
   outlet.spend(windowBytes)
   let ready = false

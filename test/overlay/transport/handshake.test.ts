@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
-import { type Established, Handshake, type Self } from '../../../lib/overlay/transport/handshake.js'
+import { type EstablishedHandshake, Handshake, type LocalEnd } from '../../../lib/overlay/transport/handshake.js'
 import type { Identity } from '../../../lib/protocol/security/index.js'
 
 const a = 'aaaaaaaaaaaa'
@@ -10,7 +10,7 @@ const b = 'bbbbbbbbbbbb'
 const cluster = 'cluster00000'
 const manager = (node: string): Identity => ({ node, role: 'manager', cluster, key: `key of ${node}` })
 
-function self(overrides: Partial<Self> = {}): Self {
+function self(overrides: Partial<LocalEnd> = {}): LocalEnd {
   return {
     node: a,
     role: 'manager',
@@ -26,10 +26,10 @@ function self(overrides: Partial<Self> = {}): Self {
   }
 }
 
-const acceptorSelf = (overrides: Partial<Self> = {}): Self =>
+const acceptorSelf = (overrides: Partial<LocalEnd> = {}): LocalEnd =>
   self({ node: b, instance: 'two', remote: 'here:2', identify: () => manager(a), ...overrides })
 
-type Outcome = Established | { readonly type: 'failed'; readonly error: SkeinError } | undefined
+type Outcome = EstablishedHandshake | { readonly type: 'failed'; readonly error: SkeinError } | undefined
 
 interface Ends {
   readonly dialler: Outcome
@@ -39,8 +39,8 @@ interface Ends {
 
 /** Runs both ends against each other; `spoil` may change what travels. */
 function shake(
-  dialler: Self,
-  acceptor: Self,
+  dialler: LocalEnd,
+  acceptor: LocalEnd,
   spoil: (message: Uint8Array, index: number) => Uint8Array = (message) => message,
 ): Ends {
   const machines = { dialler: new Handshake('dialler', dialler), acceptor: new Handshake('acceptor', acceptor) }
@@ -98,8 +98,8 @@ const reject = (): never => {
 const removed = new SkeinError('ERR_SKEIN_REMOVED', 'node was removed', { node: a })
 const wrong: readonly (readonly [
   title: string,
-  dialler: Partial<Self>,
-  acceptor: Partial<Self>,
+  dialler: Partial<LocalEnd>,
+  acceptor: Partial<LocalEnd>,
   dialler: object,
   acceptor: object,
 ])[] = [
@@ -156,7 +156,7 @@ for (const [title, dialler, acceptor, atDialler, atAcceptor] of wrong) {
 }
 
 t.test('only a manager’s refusal can be fatal, and other refusals fail only the dial', async (t) => {
-  const errorFor = (identify: Self['identify'], rejection: SkeinError) =>
+  const errorFor = (identify: LocalEnd['identify'], rejection: SkeinError) =>
     shake(self({ identify }), acceptorSelf({ admit: () => rejection })).dialler
   const double = new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as this node', { kind: 'node', name: a })
   const worker = (): Identity => ({ ...manager(b), role: 'worker' })

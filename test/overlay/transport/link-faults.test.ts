@@ -5,11 +5,11 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import { testTransport } from '../../../lib/lab/testing/transport-suite.js'
 import {
+  anyPeer,
   type Connection,
   type ConnectionEnd,
-  everybody,
   LinkFaults,
-  Switchboard,
+  MemoryNetwork,
   WsTransport,
 } from '../../../lib/overlay/transport/index.js'
 import { MemoryDatagrams } from '../datagram/memory-datagrams.js'
@@ -50,7 +50,7 @@ class Ear {
 async function pair() {
   const faults = new LinkFaults()
   const clock = new ManualClock()
-  const switchboard = new Switchboard(clock)
+  const switchboard = new MemoryNetwork(clock)
   let accepted: Connection | undefined
   const listener = await switchboard.host('there').listen('there:1', server, (connection) => {
     accepted = connection
@@ -108,13 +108,13 @@ t.test('a deaf end can still send, and a mute end can still receive', async (t) 
 
 t.test('a connection destroyed during a silent fault ends locally at once and remotely after healing', async (t) => {
   const { clock, faults, here, hereHears, thereHears } = await pair()
-  faults.set(everybody, 'silent')
+  faults.set(anyPeer, 'silent')
   here.send(Uint8Array.of(1))
   here.destroy()
   await pass(clock)
   await pass(clock)
   t.equal(thereHears.end, undefined)
-  faults.heal(everybody)
+  faults.heal(anyPeer)
   await pass(clock)
   t.equal(hereHears.end?.evidence, 'reset')
 })
@@ -193,7 +193,7 @@ t.test('a listener that closes waits for no path that is dead', async (t) => {
   const far = new Ear(dialled)
   await until(() => accepted.length === 1)
   const near = new Ear(accepted[0] as Connection)
-  faults.set(everybody, 'silent')
+  faults.set(anyPeer, 'silent')
   accepted[0]?.destroy()
   await until(() => near.end !== undefined)
   await listener.close()

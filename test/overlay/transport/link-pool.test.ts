@@ -12,7 +12,7 @@ import { systemClock } from '../../../lib/base/system.js'
 import { releaseLevel } from '../../../lib/base/version.js'
 import { channels, framesOf } from '../../../lib/base/wire/index.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { type Link, LinkPool, type RpcContext, Switchboard, WsTransport } from '../../../lib/overlay/transport/index.js'
+import { type Link, LinkPool, MemoryNetwork, type RpcContext, WsTransport } from '../../../lib/overlay/transport/index.js'
 import { Credentials, type Identity } from '../../../lib/protocol/security/index.js'
 import {
   authority,
@@ -456,7 +456,7 @@ for (const network of networks()) {
 }
 
 t.test('memory: silence is found out by the keep-alive, and is no evidence of death', async (t) => {
-  const board = new Switchboard(systemClock)
+  const board = new MemoryNetwork(systemClock)
   const options = { clock: systemClock, random, keepAliveMs: 5, silentAfterMs: 20, ...quick }
   const server = await LinkPool.listen(makeHost({ node: larger }), { ...options, transport: board.host('b'), listen: 'b:0' })
   const client = LinkPool.client(makeHost({ node: smaller }), { ...options, transport: board.host('a') })
@@ -473,7 +473,7 @@ t.test('memory: silence is found out by the keep-alive, and is no evidence of de
 })
 
 t.test('memory: a server whose clock jumps does not take a dead process for one that answers', async (t) => {
-  const board = new Switchboard(systemClock)
+  const board = new MemoryNetwork(systemClock)
   const clock = new ManualClock()
   const server = await LinkPool.listen(makeHost(), { clock, random, transport: board.host('b'), listen: 'b:0' })
   const from = (host: string) =>
@@ -490,7 +490,7 @@ t.test('memory: a server whose clock jumps does not take a dead process for one 
 })
 
 t.test('memory: a node whose role changes during a handshake is relinked in its new role', async (t) => {
-  const board = new Switchboard(systemClock)
+  const board = new MemoryNetwork(systemClock)
   const options = { clock: systemClock, random, ...quick }
   const host = makeHost({ node: smaller, role: 'worker' })
   const client = LinkPool.client(host, { ...options, transport: board.host('a') })
@@ -508,7 +508,7 @@ t.test('memory: a node whose role changes during a handshake is relinked in its 
 })
 
 t.test('memory: a congested link drops raft frames and counts them', async (t) => {
-  const board = new Switchboard(systemClock)
+  const board = new MemoryNetwork(systemClock)
   const options = { clock: systemClock, random }
   const serverHost = makeHost({ node: larger })
   const server = await LinkPool.listen(serverHost, { ...options, transport: board.host('b'), listen: 'b:0' })

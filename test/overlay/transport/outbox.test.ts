@@ -1,7 +1,7 @@
 import t from 'tap'
 import { channels, readFrame } from '../../../lib/base/wire/index.js'
 import type { Connection } from '../../../lib/overlay/transport/index.js'
-import { Outbox } from '../../../lib/overlay/transport/outbox.js'
+import { LinkOutbox } from '../../../lib/overlay/transport/outbox.js'
 
 const MiB = 1024 * 1024
 
@@ -23,7 +23,7 @@ function stuck() {
     },
   }
   let [overruns, nowMs, requests] = [0, 0, 0]
-  const outbox = new Outbox({
+  const outbox = new LinkOutbox({
     connection: connection satisfies Connection,
     nowMs: () => nowMs,
     sendMark: (mark) => {

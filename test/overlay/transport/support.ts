@@ -9,8 +9,8 @@ import {
   type LinkHost,
   type LinkOptions,
   LinkPool,
+  MemoryNetwork,
   type RpcHandler,
-  Switchboard,
   type Transport,
   WsTransport,
 } from '../../../lib/overlay/transport/index.js'
@@ -68,7 +68,7 @@ export interface Network {
 }
 
 export function networks(): readonly Network[] {
-  const switchboard = new Switchboard(systemClock)
+  const switchboard = new MemoryNetwork(systemClock)
   const ws = new WsTransport({ clock: systemClock })
   return [
     { name: 'ws', transport: () => ws, listen: () => '127.0.0.1:0' },

@@ -12,7 +12,7 @@ import { systemClock } from '../../../lib/base/system.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import { testTransport } from '../../../lib/lab/testing/transport-suite.js'
-import { type Connection, type ConnectionEnd, Switchboard, WsTransport } from '../../../lib/overlay/transport/index.js'
+import { type Connection, type ConnectionEnd, MemoryNetwork, WsTransport } from '../../../lib/overlay/transport/index.js'
 import { subprotocol } from '../../../lib/overlay/transport/ws-transport.js'
 import { failure, until } from './support.js'
 
@@ -32,7 +32,7 @@ t.test('suites', async (t) => {
   await testTransport(t, {
     name: 'memory',
     open: async () => {
-      const switchboard = new Switchboard(systemClock)
+      const switchboard = new MemoryNetwork(systemClock)
       return { client: switchboard.host('a'), server: switchboard.host('b'), listenAddress: 'b:0' }
     },
   })
@@ -342,7 +342,7 @@ t.test('a dial to something that is not skein says so', async (t) => {
 
 t.test('memory: what is sent over a cut waits and arrives when it is healed', async (t) => {
   const clock = new ManualClock()
-  const board = new Switchboard(clock)
+  const board = new MemoryNetwork(clock)
   const accepted = deferred<Connection>()
   const listener = await board.host('b').listen('b:1', server, (connection) => accepted.resolve(connection))
   const dialling = board.host('a').dial('b:1', client, never)

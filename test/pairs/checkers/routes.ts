@@ -2,7 +2,7 @@
 import { RouteIndex, withoutPrefix } from '../../../lib/model/traffic/http-route.js'
 import { hasLogin } from '../../../lib/model/traffic/route-options.js'
 import type { Store } from '../../../lib/protocol/store/store.js'
-import type { View } from '../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../lib/protocol/store/view.js'
 import { Balancer } from '../../../lib/runtime/discovery/index.js'
 import { accessRulesFor } from '../../../lib/runtime/ingress/proxy/http/options/other-spellings.js'
 import { isAsset, taskOfOtherVersion } from '../../../lib/runtime/ingress/proxy/http/versions.js'
@@ -14,7 +14,7 @@ import type { PairSimulation } from '../simulation/simulation.js'
 type Outcome = NonNullable<ReturnType<ServedSite['request']>>
 
 interface Visit {
-  readonly view: View
+  readonly view: StoreView
   readonly url: { readonly host: string; readonly path: string }
   readonly now: Outcome
   readonly before: Outcome | undefined
@@ -108,7 +108,7 @@ function checkAsset({ view, url, now }: Visit, { catalog }: ServedSite, balancer
   return undefined
 }
 
-function specOf(view: View, id: string) {
+function specOf(view: StoreView, id: string) {
   const task = view.taskById(id)
   return task && view.spec(task.service, task.specVersion)
 }

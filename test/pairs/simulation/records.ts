@@ -3,7 +3,7 @@
 import { isServing } from '../../../lib/control/orchestrator/task-predicates.js'
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import { isTerminal, type Task } from '../../../lib/model/tasks/task.js'
-import type { View } from '../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../lib/protocol/store/view.js'
 import { names } from './shapes.js'
 import type { PairSimulation } from './simulation.js'
 
@@ -31,7 +31,7 @@ export class Records {
   /** The slots that should run, or that last did while the service is stopped or asleep. */
   wanted = new Set<number>()
   readonly #sim: PairSimulation
-  #view: View | undefined
+  #view: StoreView | undefined
   /** When each service last had a task on each host. */
   readonly #seen = new Map<string, { readonly name: string; readonly host: string; readonly atMs: number }>()
   readonly #serviceNames = new Map<string, string>()
@@ -46,7 +46,7 @@ export class Records {
     return [...this.#seen.values()].filter(({ name, atMs }) => name.startsWith(start) && atMs >= sinceMs).map(({ host }) => host)
   }
 
-  service(name: string = names.service): ReturnType<View['serviceByName']> {
+  service(name: string = names.service): ReturnType<StoreView['serviceByName']> {
     return this.#view?.serviceByName(name)
   }
 
@@ -87,7 +87,7 @@ export class Records {
     this.#followStops(view)
   }
 
-  #followStops(view: View): void {
+  #followStops(view: StoreView): void {
     const { id = '', specVersion = 0 } = this.service() ?? {}
     const [replicas, was] = [view.spec(id, specVersion)?.mode.replicas ?? 0, this.#count]
     this.#count = { replicas, afterMs: replicas === was.replicas ? was.afterMs : was.seenAtMs, seenAtMs: this.#sim.time.nowMs }
@@ -113,7 +113,7 @@ export class Records {
   }
 
   /** No more slots count as removed than commands have asked for. */
-  #followSlots(view: View): void {
+  #followSlots(view: StoreView): void {
     const { ledger } = this.#sim
     const { id = '', parked = [] } = view.serviceByName(names.service) ?? {}
     const remaining = [...view.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')

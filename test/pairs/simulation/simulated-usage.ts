@@ -1,7 +1,7 @@
 /** Carries the visitors' outcomes to every manager, as a proxy's counter and gossip do. */
 
 import type { UsageSources } from '../../../lib/features/usage/usage-watch.js'
-import type { Traffic } from '../../../lib/model/tasks/usage.js'
+import type { TrafficSample } from '../../../lib/model/tasks/usage.js'
 import { TrafficCounter } from '../../../lib/runtime/discovery/index.js'
 
 const owner = 'visitors'
@@ -9,7 +9,7 @@ const owner = 'visitors'
 export class SimulatedUsage implements Omit<UsageSources, 'chores'> {
   readonly #counter = new TrafficCounter(0)
   readonly #observers = new Set<(row: { owner: string; key: string }) => void>()
-  #report: ReadonlyMap<string, Traffic> = new Map()
+  #report: ReadonlyMap<string, TrafficSample> = new Map()
 
   readonly call = async () => undefined
   readonly meters = { get: () => ({ count: 1 }), rows: () => [{ owner, key: '' }], observe: () => () => undefined }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { InterfaceAddress } from '../../../lib/overlay/transport/index.js'
-import { AddressCore, chooseByRoute, findAddress, namedAddress } from '../../../lib/peer/address/choose-address.js'
+import { AddressDebouncer, chooseByRoute, findAddress, namedAddress } from '../../../lib/peer/address/choose-address.js'
 
 const lo: InterfaceAddress = { address: '127.0.0.1', family: 'IPv4', internal: true }
 const v4 = (address: string): InterfaceAddress => ({ address, family: 'IPv4', internal: false })
@@ -64,7 +64,7 @@ t.test('a machine can lose all addresses, but a loopback-only machine keeps loop
 })
 
 t.test('a new address is believed when it is seen twice in a row', async (t) => {
-  const core = new AddressCore('a:1')
+  const core = new AddressDebouncer('a:1')
   for (const [atMs, address] of ['a:1', 'b:1', 'a:1', 'b:1', undefined, 'b:1'].entries())
     t.equal(core.check(atMs, address), undefined, `${atMs}`)
   t.same(core.check(6, 'b:1'), { type: 'moved', address: 'b:1' })
@@ -73,7 +73,7 @@ t.test('a new address is believed when it is seen twice in a row', async (t) => 
 })
 
 t.test('an address that comes and goes moves the peer at most every half minute', async (t) => {
-  const core = new AddressCore('a:1')
+  const core = new AddressDebouncer('a:1')
   const moves: number[] = []
   for (let second = 0; second < 120; second++) {
     const address = second % 10 < 5 ? 'b:1' : 'a:1'
@@ -84,7 +84,7 @@ t.test('an address that comes and goes moves the peer at most every half minute'
 })
 
 t.test('a lost address is reported once for each outage', async (t) => {
-  const core = new AddressCore('a:1')
+  const core = new AddressDebouncer('a:1')
   const types = [undefined, undefined, undefined, undefined, 'a:1', undefined, undefined].map((each) => core.check(0, each)?.type)
   t.same(types, [undefined, 'lost', undefined, undefined, undefined, undefined, 'lost'])
   t.equal(core.advertised, 'a:1', 'the old one is kept')

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { PeerEndpoints } from '../../../lib/peer/discovery/endpoints.js'
-import type { RowRef } from '../../../lib/peer/discovery/network-gossip.js'
+import type { EndpointRowRef } from '../../../lib/peer/discovery/network-gossip.js'
 import type { Endpoint } from '../../../lib/protocol/contract/networks.js'
 import type { CachedEndpointRow } from '../../../lib/runtime/discovery/index.js'
 
@@ -9,7 +9,7 @@ import type { CachedEndpointRow } from '../../../lib/runtime/discovery/index.js'
 class Rows {
   readonly cached = new Map<string, CachedEndpointRow>()
   walks = 0
-  #observer: ((row: RowRef | undefined) => void) | undefined
+  #observer: ((row: EndpointRowRef | undefined) => void) | undefined
 
   set(network: string, task: string, state: 'ready' | 'draining' | undefined): void {
     const owner = 'node00000001'
@@ -24,7 +24,7 @@ class Rows {
     yield* this.cached.values()
   }
 
-  *rowsOf({ task }: RowRef): Generator<CachedEndpointRow, void> {
+  *rowsOf({ task }: EndpointRowRef): Generator<CachedEndpointRow, void> {
     for (const row of this.cached.values()) if (row.task === task) yield row
   }
 
@@ -32,7 +32,7 @@ class Rows {
     return true
   }
 
-  observe(changed: (row: RowRef | undefined) => void): () => void {
+  observe(changed: (row: EndpointRowRef | undefined) => void): () => void {
     this.#observer = changed
     return () => {
       this.#observer = undefined

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Attachments } from '../../../lib/peer/discovery/network-attachments.js'
+import { NetworkAttachments } from '../../../lib/peer/discovery/network-attachments.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { found, node, openHarness } from '../../protocol/store/harness.js'
 
@@ -9,7 +9,7 @@ async function setUp() {
   const { store, submit } = await openHarness()
   const clock = { nowMs: 0 }
   const lately = { nowMs: () => clock.nowMs, forMs: 5_000 }
-  const followed = new Attachments(lately)
+  const followed = new NetworkAttachments(lately)
   const news: boolean[] = []
   followed.reset(store.view())
   store.onChange((changes) => news.push(followed.follow(store.view(), changes)))
@@ -22,7 +22,7 @@ async function setUp() {
     submit({ op: 'tasks.observe', updates: [{ task, state, message: '' }] })
   /** Also asserts that the incremental index equals a rebuilt one. */
   const nodes = (network: string): string => {
-    const anew = new Attachments(lately)
+    const anew = new NetworkAttachments(lately)
     anew.reset(store.view())
     const [one, other] = [followed, anew].map((each) => [...each.nodes(network)].sort().join())
     t.equal(one, other, 'incremental and rebuilt index agree')

@@ -3,7 +3,7 @@ import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
 import { decode, encode } from '../../../lib/base/wire/index.js'
 import {
-  type Beginning,
+  type InitialClusterState,
   packBeginning,
   packMemory,
   readBeginning,
@@ -22,7 +22,7 @@ const member = {
   raftId: 2 ** 48 - 1,
   certificate: Uint8Array.of(1, 2),
 } as const
-const beginning: Beginning = {
+const beginning: InitialClusterState = {
   cluster: 'bbbbbbbbbbbb',
   dataKey: new Uint8Array(32).fill(7),
   access: {

@@ -1,11 +1,11 @@
 /** Simulates a founding in virtual time, with crashes, lost state and partitions. */
 import { type Random, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import {
-  type Attendee,
-  type Effects,
+  type AcceptorState,
   FoundingCore,
-  type FoundingMemory,
-  type Question,
+  type PaxosEffects,
+  type PaxosParticipant,
+  type PaxosRequest,
 } from '../../../lib/peer/founding/paxos.js'
 
 export interface Value {
@@ -37,9 +37,9 @@ export interface SimResult {
 
 interface Process {
   readonly at: number
-  self: Attendee
+  self: PaxosParticipant
   core: FoundingCore<Value>
-  memory: FoundingMemory<Value> | undefined
+  memory: AcceptorState<Value> | undefined
   up: boolean
   /** Identifies this run of the process. Events scheduled by an earlier run are dropped. */
   start: number
@@ -62,12 +62,12 @@ export function simulateFounding(o: SimOptions): SimResult {
   const after = (delayMs: number, callback: () => void): void =>
     void events.push({ atMs: nowMs + delayMs, order: order++, callback })
   const isChaos = (): boolean => nowMs < o.chaosMs
-  const newSelf = (at: number): Attendee => {
+  const newSelf = (at: number): PaxosParticipant => {
     ids++
     const id = `${randomBelow(random, 36 ** 4).toString(36)}-${ids}`
     return { id, name: id, address: `p${at}` }
   }
-  const boot = (self: Attendee, memory: FoundingMemory<Value> | undefined): FoundingCore<Value> =>
+  const boot = (self: PaxosParticipant, memory: AcceptorState<Value> | undefined): FoundingCore<Value> =>
     new FoundingCore(self, o.expect, random, memory)
   const processes: Process[] = Array.from({ length: o.processes }, (_, at) => {
     const self = newSelf(at)
@@ -82,7 +82,7 @@ export function simulateFounding(o: SimOptions): SimResult {
   const latencyMs = (): number => 1 + randomBelow(random, isChaos() && random() < 0.1 ? 4_000 : 60)
 
   /** Acts once the state is durable, unless the process dies first. */
-  const durably = (process: Process, memory: FoundingMemory<Value> | undefined, callback: () => void): void => {
+  const durably = (process: Process, memory: AcceptorState<Value> | undefined, callback: () => void): void => {
     const { start } = process
     if (memory === undefined && process.writtenMs < nowMs) {
       callback()
@@ -96,7 +96,7 @@ export function simulateFounding(o: SimOptions): SimResult {
     })
   }
 
-  const request = (process: Process, to: number, question: Question<Value>): void => {
+  const request = (process: Process, to: number, question: PaxosRequest<Value>): void => {
     const { start } = process
     const target = processes[to] as Process
     const isSelf = to === process.at
@@ -117,11 +117,11 @@ export function simulateFounding(o: SimOptions): SimResult {
     }
   }
 
-  const carryOut = (process: Process, { memory, request: outgoing, make, outcome }: Effects<Value>): void => {
+  const carryOut = (process: Process, { memory, request: outgoing, make, outcome }: PaxosEffects<Value>): void => {
     const { start } = process
     durably(process, memory, () => {
       for (const { address } of outgoing?.to ?? [])
-        request(process, Number(address.slice(1)), outgoing?.question as Question<Value>)
+        request(process, Number(address.slice(1)), outgoing?.question as PaxosRequest<Value>)
       if (make !== undefined) {
         after(5 + randomBelow(random, 200), () => {
           if (!process.up || process.start !== start) return

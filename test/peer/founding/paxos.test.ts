@@ -1,6 +1,6 @@
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
-import { type Effects, FoundingCore, type Question } from '../../../lib/peer/founding/paxos.js'
+import { FoundingCore, type PaxosEffects, type PaxosRequest } from '../../../lib/peer/founding/paxos.js'
 import { type SimOptions, type SimResult, simulateFounding } from './founding-sim.js'
 
 const chaos = { chaosMs: 40_000, endMs: 120_000 }
@@ -69,9 +69,9 @@ t.test('founders whose answers are slower than a first ballot still found a clus
   const cores = ['a', 'b'].map((id) => new FoundingCore<string>(person(id), 2, seededRandom(1), undefined))
   const [proposer, other] = cores as [FoundingCore<string>, FoundingCore<string>]
   const responseMs = 5_000
-  const due: { readonly atMs: number; readonly from: FoundingCore<string>; readonly question: Question<string> }[] = []
+  const due: { readonly atMs: number; readonly from: FoundingCore<string>; readonly question: PaxosRequest<string> }[] = []
   for (let nowMs = 0; nowMs < 60_000 && proposer.outcome === undefined; nowMs += 500) {
-    const carryOut = ({ request, make }: Effects<string>): void => {
+    const carryOut = ({ request, make }: PaxosEffects<string>): void => {
       for (const from of cores)
         if (request?.to.includes(from.self)) due.push({ atMs: nowMs + responseMs, from, question: request.question })
       if (make !== undefined) carryOut(proposer.made(make.ballot, 'cluster'))

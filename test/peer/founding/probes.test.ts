@@ -1,8 +1,8 @@
 import t from 'tap'
-import { type ProbeResult, Probes } from '../../../lib/peer/founding/probes.js'
+import { type JoinProbeResult, JoinProbes } from '../../../lib/peer/founding/probes.js'
 
 t.test('how long an address delays a bootstrap', async (t) => {
-  const table: readonly (readonly [number | undefined, ...ProbeResult[]])[] = [
+  const table: readonly (readonly [number | undefined, ...JoinProbeResult[]])[] = [
     [0, 'closed'],
     [0, 'foreign'],
     [0, 'founder', 'unresponsive'],
@@ -14,7 +14,7 @@ t.test('how long an address delays a bootstrap', async (t) => {
     [undefined, 'member', 'closed'],
   ]
   for (const [delayMs, ...results] of table) {
-    const probes = new Probes()
+    const probes = new JoinProbes()
     probes.list(['a'], 0)
     for (const result of results) probes.saw('a', result, 0)
     t.equal(
@@ -26,7 +26,7 @@ t.test('how long an address delays a bootstrap', async (t) => {
 })
 
 t.test('a bootstrap waits for the first lookup, and for an unresponsive address that has left DNS', async (t) => {
-  const probes = new Probes()
+  const probes = new JoinProbes()
   t.notOk(probes.mayBootstrap(0))
   probes.list(['a', 'b'], 0)
   probes.saw('a', 'unresponsive', 500)

@@ -2,7 +2,7 @@ import t from 'tap'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import { CertificateRenewer } from '../../../lib/peer/keys/certificate-renewal.js'
 import type { RenewResponse } from '../../../lib/protocol/contract/peers/join.js'
-import { issueFrom, type KeyPair, lifetimes } from '../../../lib/protocol/security/index.js'
+import { certificateLifetimes, issueFrom, type KeyPair } from '../../../lib/protocol/security/index.js'
 import { SetClock } from '../../base/set-clock.js'
 
 const [hourMs, dayMs] = [3_600_000, 86_400_000]
@@ -27,7 +27,7 @@ function setUp(t: { teardown(action: () => unknown): void }, ageMs: number) {
       state.requests++
       const leaderMs = startMs + clock.now() + state.leaderAheadMs
       const subject = { cluster: authority.cluster, role: 'worker', id: 'member000001' } as const
-      const certificate = issueFrom(authority.access, authority.world(leaderMs), subject, publicKey, lifetimes.nodeMs)
+      const certificate = issueFrom(authority.access, authority.world(leaderMs), subject, publicKey, certificateLifetimes.nodeMs)
       return {
         certificate,
         trust: authority.trust,

@@ -5,7 +5,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import type { StateDir } from '../../../lib/peer/directory/state-dir.js'
 import { ControlFile } from '../../../lib/peer/keys/control-file.js'
-import { formatKeyString, lifetimes, type OwnCertificate } from '../../../lib/protocol/security/index.js'
+import { certificateLifetimes, formatKeyString, type OwnCertificate } from '../../../lib/protocol/security/index.js'
 import { SetClock } from '../../base/set-clock.js'
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
@@ -46,7 +46,7 @@ t.test('a control file that is not yet valid is rewritten at intervals until the
   const before = issued
   while (issued === before) await check()
   for (let passed = 0; passed < hourMs; passed += 5_000) await check()
-  t.equal(issued, before + 1, `and then not before half of ${lifetimes.nodeMs / hourMs} hours is over`)
+  t.equal(issued, before + 1, `and then not before half of ${certificateLifetimes.nodeMs / hourMs} hours is over`)
   while (!readFileSync(join(path, 'control.json'), 'utf8').includes(last)) await tick()
   await file.stop()
   t.notOk(existsSync(join(path, 'control.json')))

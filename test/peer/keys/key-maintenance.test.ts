@@ -5,15 +5,15 @@ import { seededRandom } from '../../../lib/base/random.js'
 import type { Manager } from '../../../lib/control/manager/index.js'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
-import { KeyWork } from '../../../lib/peer/keys/key-maintenance.js'
+import { KeyMaintenance } from '../../../lib/peer/keys/key-maintenance.js'
 import { OwnKeys } from '../../../lib/peer/keys/own-keys.js'
 import type { KeyRequest, RenewResponse } from '../../../lib/protocol/contract/peers/join.js'
 import {
+  certificateLifetimes,
   checkTime,
   issueFrom,
   type KeyPair,
   type KeyStore,
-  lifetimes,
   makeKeyPair,
   readCertificate,
 } from '../../../lib/protocol/security/index.js'
@@ -24,7 +24,7 @@ const authority = await TestAuthority.make()
 const startMs = Date.now()
 const node = 'manager00001'
 
-function issue(publicKey: Uint8Array, nowMs: number, lifetimeMs: number = lifetimes.nodeMs): Uint8Array {
+function issue(publicKey: Uint8Array, nowMs: number, lifetimeMs: number = certificateLifetimes.nodeMs): Uint8Array {
   return issueFrom(
     authority.access,
     authority.world(nowMs),
@@ -54,7 +54,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
     },
     desk: {
       stopgap: (_node: string, publicKey: Uint8Array, untilMs: number) =>
-        issue(publicKey, clock.wallMs(), Math.max(lifetimes.stopgapMs, untilMs - clock.wallMs())),
+        issue(publicKey, clock.wallMs(), Math.max(certificateLifetimes.stopgapMs, untilMs - clock.wallMs())),
     },
     joining: () => ({
       renew: async (_who: unknown, { publicKey }: KeyRequest): Promise<RenewResponse> => {
@@ -92,7 +92,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
   } as unknown as LinkPool
   const none = (): void => undefined
   const stopping = new AbortController()
-  const work = new KeyWork({
+  const work = new KeyMaintenance({
     own,
     pool,
     dir: undefined,

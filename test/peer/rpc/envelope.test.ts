@@ -1,8 +1,8 @@
 import t from 'tap'
-import { read } from '../../../lib/peer/rpc/read-parameters.js'
+import { readParameters } from '../../../lib/peer/rpc/read-parameters.js'
 import { callEnvelopeSchema } from '../../../lib/protocol/contract/envelope.js'
 
-const readEnvelope = (value: unknown) => read(callEnvelopeSchema, value)
+const readEnvelope = (value: unknown) => readParameters(callEnvelopeSchema, value)
 
 t.test('a malformed envelope is refused', async (t) => {
   const good = { params: {}, requestId: 'r', deadlineMs: 1, forwarded: false }

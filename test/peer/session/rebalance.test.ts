@@ -1,7 +1,7 @@
 import t from 'tap'
-import { planRebalance, type RebalanceView, settleMs, spreadMs } from '../../../lib/peer/session/rebalance.js'
+import { planRebalance, type SessionRebalanceView, settleMs, spreadMs } from '../../../lib/peer/session/rebalance.js'
 
-const view = (part: Partial<RebalanceView>): RebalanceView => ({
+const view = (part: Partial<SessionRebalanceView>): SessionRebalanceView => ({
   preferred: 'home',
   through: 'away',
   sinceMs: 0,

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { mustStay, type QuorumView } from '../../../lib/peer/stopping/keep-quorum.js'
+import { mustStay, type StopQuorumView } from '../../../lib/peer/stopping/keep-quorum.js'
 
 /** Each other voter is `up`, `stopping` or `gone`. The first is named b. A busy process ends with `!` if it has announced its stop. */
-function viewOf(others: string, busy: string, more: Partial<QuorumView> = {}): QuorumView {
+function viewOf(others: string, busy: string, more: Partial<StopQuorumView> = {}): StopQuorumView {
   const states = ['stopping', ...others.split(' ').filter(Boolean)]
   return {
     self: 'a',
@@ -19,7 +19,7 @@ function viewOf(others: string, busy: string, more: Partial<QuorumView> = {}): Q
 }
 
 t.test('a voter stays only if its exit would end a quorum that an announced stop needs', async (t) => {
-  const cases: readonly (readonly [string, QuorumView, boolean])[] = [
+  const cases: readonly (readonly [string, StopQuorumView, boolean])[] = [
     ['two voters remain', viewOf('up up', 'client!'), false],
     ['the others stop too', viewOf('stopping stopping', 'c!'), true],
     ['one is gone', viewOf('gone up', 'client!'), true],

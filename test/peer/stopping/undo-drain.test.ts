@@ -3,7 +3,7 @@ import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { Undraining } from '../../../lib/peer/stopping/undo-drain.js'
+import { NodeReactivator } from '../../../lib/peer/stopping/undo-drain.js'
 import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
 
 /** A drained node with a given number of failing manager calls, followed by failing disk writes. */
@@ -22,7 +22,7 @@ function drained({ failures = 0, diskFailures = 0, refusedAs = '' } = {}) {
     if (diskFailures-- > 0) throw new Error('no space left')
     did.push('done')
   }
-  const undraining = new Undraining({ node: 'n', nodes, clock, logger: silentLogger, done })
+  const undraining = new NodeReactivator({ node: 'n', nodes, clock, logger: silentLogger, done })
   const pass = async (ms: number): Promise<void> => {
     clock.advance(ms)
     for (let times = 0; times < 5; times++) await tick()

@@ -7,16 +7,16 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import { systemClock } from '../../../lib/base/system.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { callClockOver } from '../../../lib/peer/thread/call-clock.js'
-import { CallChannel } from '../../../lib/peer/thread/channel.js'
+import { ThreadChannel } from '../../../lib/peer/thread/channel.js'
 import { watchHangs } from '../../../lib/peer/thread/hang-watch.js'
-import { Host } from '../../../lib/peer/thread/host.js'
+import { ThreadHost } from '../../../lib/peer/thread/host.js'
 import { HostedPeer } from '../../../lib/peer/thread/hosted-peer.js'
-import { Outbox } from '../../../lib/peer/thread/outbox.js'
-import type { Notice } from '../../../lib/peer/thread/protocol.js'
+import { ThreadOutbox } from '../../../lib/peer/thread/outbox.js'
+import type { ThreadNotice } from '../../../lib/peer/thread/protocol.js'
 import { RemoteCaller } from '../../../lib/peer/thread/remote-caller.js'
-import { pack, packError, unpack } from '../../../lib/peer/thread/values.js'
+import { packError, packThreadValue, unpackThreadValue } from '../../../lib/peer/thread/values.js'
 
-const crossed = (value: unknown): unknown => unpack(structuredClone(pack(value)))
+const crossed = (value: unknown): unknown => unpackThreadValue(structuredClone(packThreadValue(value)))
 
 t.test('values keep their types across the port', async (t) => {
   const bytes = fc.uint8Array()
@@ -44,13 +44,13 @@ t.test('an error keeps its class, code, detail, cause and stack', async (t) => {
   const copy = crossed(error) as SkeinError
   t.doesNotThrow(() => deepStrictEqual([copy, copy.cause, copy.stack], [error, cause, error.stack]))
   Object.assign(cause, { error })
-  t.throws(() => pack(error), { message: 'a value contains itself' })
-  t.has(unpack(packError(error)), { message: 'above' })
+  t.throws(() => packThreadValue(error), { message: 'a value contains itself' })
+  t.has(unpackThreadValue(packError(error)), { message: 'above' })
 })
 
 t.test('what waits for a blocked app is bounded, and the newest event arrives', async (t) => {
-  const [woken, got] = [deferred(), [] as Notice[]]
-  const outbox = new Outbox((notices) => woken.promise.then(() => void got.push(...notices)))
+  const [woken, got] = [deferred(), [] as ThreadNotice[]]
+  const outbox = new ThreadOutbox((notices) => woken.promise.then(() => void got.push(...notices)))
   for (let value = 1; value <= 30_000; value++) {
     outbox.push({ type: 'event', event: 'member', value })
     outbox.push({ type: 'log', level: 'debug', fields: {}, words: 'noise' })
@@ -131,7 +131,7 @@ t.test('the event loop turns between messages, also if the next is always there'
   t.teardown(() => port1.close())
   const [done, order] = [deferred(), [] as string[]]
   const send = (): void => port2.postMessage([['call', 1, undefined, 'work', 'none']])
-  new CallChannel<{ work(): void }, object>(port1).serve({
+  new ThreadChannel<{ work(): void }, object>(port1).serve({
     work() {
       if (order.push('work') > 4) return done.resolve()
       setImmediate(() => order.push('turn'))
@@ -147,8 +147,8 @@ t.test('a stream runs only so far ahead of its reader, keeps its order, and ends
   const { port1, port2 } = new MessageChannel()
   t.teardown(() => port1.close())
   let lastId = 0
-  const host = new Host({ ports: { calls: port2 } } as never)
-  const caller = new RemoteCaller({ channel: new CallChannel(port1), nextId: () => ++lastId } as never)
+  const host = new ThreadHost({ ports: { calls: port2 } } as never)
+  const caller = new RemoteCaller({ channel: new ThreadChannel(port1), nextId: () => ++lastId } as never)
   for (const [size, aheadMax] of [
     [1, 256],
     [300_000, 4],

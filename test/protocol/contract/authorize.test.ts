@@ -1,11 +1,11 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { installHandlers } from '../../../lib/peer/rpc/peer-handlers.js'
-import { authorize, authorizeNode, authorizeOutgoing, methods } from '../../../lib/protocol/contract/authorize.js'
+import { authorize, authorizeNode, authorizeOutgoing, linkMethods } from '../../../lib/protocol/contract/authorize.js'
 import { methodNames } from '../../../lib/protocol/contract/control.js'
 import type { Identity, LinkRole } from '../../../lib/protocol/security/index.js'
 
-const names = [...methods.keys()]
+const names = [...linkMethods.keys()]
 const roles: readonly LinkRole[] = ['manager', 'worker', 'operator', 'app', 'newcomer', 'returning', 'demoted']
 const allowed = (role: LinkRole, method: string): boolean => typeof authorize(role, method) === 'string'
 
@@ -13,7 +13,7 @@ t.test('the permission table lists exactly the methods that peers handle', async
   const handlers = new Map<string, never>()
   installHandlers(handlers as never, {} as never)
   t.strictSame([...handlers.keys()].sort(), names.toSorted())
-  for (const method of methodNames) t.ok(methods.get(`control.${method}`), method)
+  for (const method of methodNames) t.ok(linkMethods.get(`control.${method}`), method)
 })
 
 t.test('an unlisted method is denied to every role', async (t) => {

@@ -4,7 +4,7 @@ import {
   credentialsOfKey,
   fingerprint,
   formatAccessString,
-  identify,
+  identifyPeer,
   isAccessString,
   makeAccessSecret,
   parseAccessString,
@@ -55,13 +55,13 @@ t.test('a key’s certificate proves only its fingerprint, and only to a manager
   const [presented, nowMs] = [{ certificate: own?.certificate, chain: [] }, Date.UTC(2030, 0)]
   const trust = { type: 'roots', cluster: 'c', roots: [], retired: [], crosses: [] } as const
   const desk = { chainFor: () => undefined, namespaceOf: () => 'shop' }
-  t.strictSame(identify(trust, presented, 'dialler', nowMs, undefined, desk), {
+  t.strictSame(identifyPeer(trust, presented, 'dialler', nowMs, undefined, desk), {
     node: '',
     role: 'key',
     cluster: 'c',
     key: made.fingerprint,
     namespace: 'shop',
   })
-  t.throws(() => identify(trust, presented, 'dialler', nowMs), { code: 'ERR_SKEIN_OTHER_CLUSTER' })
-  t.throws(() => identify(trust, presented, 'acceptor', nowMs, undefined, desk), { code: 'ERR_SKEIN_OTHER_CLUSTER' })
+  t.throws(() => identifyPeer(trust, presented, 'dialler', nowMs), { code: 'ERR_SKEIN_OTHER_CLUSTER' })
+  t.throws(() => identifyPeer(trust, presented, 'acceptor', nowMs, undefined, desk), { code: 'ERR_SKEIN_OTHER_CLUSTER' })
 })

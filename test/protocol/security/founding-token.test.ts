@@ -2,16 +2,16 @@ import { createPublicKey, randomBytes, verify } from 'node:crypto'
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
-import { multiple, p256Order, signDeterministically } from '../../../lib/protocol/security/deterministic-ecdsa.js'
+import { p256Order, publicPointOf, signDeterministically } from '../../../lib/protocol/security/deterministic-ecdsa.js'
 import {
+  certificateLifetimes,
   checkSecret,
   digestOf,
   formatToken,
   foundAccess,
   foundingRoot,
-  identify,
+  identifyPeer,
   issueFrom,
-  lifetimes,
   makeFoundingToken,
   makeKeyPair,
   makeSealKey,
@@ -40,7 +40,7 @@ t.test('signatures are those of RFC 6979 A.2.5', async (t) => {
 t.test('Node verifies every deterministic signature', async (t) => {
   fc.assert(
     fc.property(fc.bigInt(1n, p256Order - 1n), fc.uint8Array({ maxLength: 100 }), (scalar, message) => {
-      const point = multiple(scalar)
+      const point = publicPointOf(scalar)
       const [x, y] = [point.subarray(1, 33), point.subarray(33)].map((half) => half.toString('base64url'))
       const key = createPublicKey({ key: { kty: 'EC', crv: 'P-256', x, y } as never, format: 'jwk' })
       return verify('sha256', message, { key, dsaEncoding: 'ieee-p1363' }, signDeterministically(scalar, message))
@@ -98,12 +98,12 @@ t.test('a founding token authenticates the nodes of its cluster and carries the 
   const access = await foundAccess(context, seededRandom(1), before)
   const keys = await makeKeyPair()
   const subject = { cluster: before.cluster, role: 'manager', id: 'node00000001' } as const
-  const certificate = issueFrom(access, context, subject, keys.publicKey, lifetimes.nodeMs)
+  const certificate = issueFrom(access, context, subject, keys.publicKey, certificateLifetimes.nodeMs)
   const trust = trustOf(before.cluster, access)
   const chain = [...trust.roots, ...trust.crosses]
   const { root: digest, secret } = parseToken(makeFoundingToken(seed))
   // The pinned root is sent along with the cluster's other roots.
-  const seen = identify({ type: 'pin', digest }, { certificate, chain: [...chain, ...trust.retired] }, 'acceptor', nowMs)
+  const seen = identifyPeer({ type: 'pin', digest }, { certificate, chain: [...chain, ...trust.retired] }, 'acceptor', nowMs)
   t.equal(seen.role, 'manager')
   t.equal(checkSecret(access, context, 'manager', secret), undefined)
   t.match(checkSecret(access, context, 'worker', secret), { detail: { part: 'role' } })

@@ -1,6 +1,12 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { isKeyDue, lifetimes, renewalAtMs, renewalDelayMs, renewalWindow } from '../../../lib/protocol/security/index.js'
+import {
+  certificateLifetimes,
+  isKeyDue,
+  renewalAtMs,
+  renewalDelayMs,
+  renewalWindow,
+} from '../../../lib/protocol/security/index.js'
 
 const hourMs = 3_600_000
 const lifetimeMs = 90 * 24 * hourMs
@@ -18,7 +24,7 @@ t.test('renewal always falls in its window, which leaves more than 80 days', asy
     ),
   )
   t.equal(renewalAtMs(validity, 0), lifetimeMs / 20)
-  t.ok(lifetimes.nodeMs * (1 - renewalWindow.to) > 80 * 24 * hourMs)
+  t.ok(certificateLifetimes.nodeMs * (1 - renewalWindow.to) > 80 * 24 * hourMs)
 })
 
 t.test('weekly renewals change the key every 45 days', async (t) => {

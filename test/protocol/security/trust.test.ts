@@ -6,7 +6,7 @@ import {
   type CertifiedRole,
   type Credentials,
   foundAccess,
-  identify,
+  identifyPeer,
   issueFrom,
   type LinkSide,
   makeKeyPair,
@@ -25,7 +25,8 @@ const { trust } = authority
 const subject = { cluster: 'cluster00001', role: 'worker', id: 'node00000001' } as const
 
 const presented = (who: Credentials): Shown => ({ certificate: who.certificate?.der, chain: who.chain })
-const verify = (by: Trust, who: Credentials, side: LinkSide = 'dialler', atMs = nowMs) => identify(by, presented(who), side, atMs)
+const verify = (by: Trust, who: Credentials, side: LinkSide = 'dialler', atMs = nowMs) =>
+  identifyPeer(by, presented(who), side, atMs)
 const make = (role: CertifiedRole, id = 'node00000001', agoMs = 0): Credentials =>
   authority.credentials(role, id, { issuedMs: nowMs - agoMs })
 
@@ -62,7 +63,7 @@ t.test('a token holder trusts only certificates from the pinned root', async (t)
   })
   const { certificate } = other.credentials('manager', 'node00000001')
   t.throws(
-    () => identify(authority.pin, { certificate: certificate?.der, chain: make('manager').chain }, 'acceptor', nowMs),
+    () => identifyPeer(authority.pin, { certificate: certificate?.der, chain: make('manager').chain }, 'acceptor', nowMs),
     { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'unknown-root' } },
     'nor one who sends our root along with a certificate of another',
   )
@@ -75,7 +76,7 @@ t.test('a client certificate cannot accept links', async (t) => {
 
 t.test('a root cannot act as a peer, and a node cannot issue certificates', async (t) => {
   const [root] = trust.type === 'roots' ? trust.roots : []
-  t.throws(() => identify(trust, { certificate: root, chain: [] }, 'dialler', nowMs), {
+  t.throws(() => identifyPeer(trust, { certificate: root, chain: [] }, 'dialler', nowMs), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'wrong-role' },
   })
@@ -100,7 +101,7 @@ t.test('expired, not yet valid and foreign certificates each get their own error
 })
 
 t.test('a recorded key excuses a worker’s certificate that has not begun, and never one that has expired', async (t) => {
-  const recorded = (who: Credentials) => identify(trust, presented(who), 'dialler', nowMs, () => true)
+  const recorded = (who: Credentials) => identifyPeer(trust, presented(who), 'dialler', nowMs, () => true)
   t.match(recorded(make('worker', 'node00000001', -30 * dayMs)), { role: 'worker' })
   t.throws(() => recorded(make('worker', 'node00000001', 91 * dayMs)), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
@@ -126,22 +127,27 @@ t.test('a clock that was years off when a root was made locks nobody out', async
     const rotated = await addRoot(founded, off, random)
     for (const access of [founded, rotated]) {
       const certificate = issueFrom(access, authority.world(nowMs), subject, (await makeKeyPair()).publicKey, dayMs)
-      t.match(identify(trustOf('cluster00001', access), { certificate, chain: [] }, 'dialler', nowMs), { role: 'worker' })
+      t.match(identifyPeer(trustOf('cluster00001', access), { certificate, chain: [] }, 'dialler', nowMs), { role: 'worker' })
       const chain = trustOf('cluster00001', access).crosses
-      t.match(identify(trustOf('cluster00001', founded), { certificate, chain }, 'dialler', nowMs), { role: 'worker' })
+      t.match(identifyPeer(trustOf('cluster00001', founded), { certificate, chain }, 'dialler', nowMs), { role: 'worker' })
     }
   }
 })
 
 t.test('junk in place of a certificate or its chain is refused by name', async (t) => {
   for (const certificate of [new Uint8Array(), Uint8Array.of(48, 0), new Uint8Array(2000)])
-    t.throws(() => identify(trust, { certificate, chain: [] }, 'dialler', nowMs), {
+    t.throws(() => identifyPeer(trust, { certificate, chain: [] }, 'dialler', nowMs), {
       code: 'ERR_SKEIN_BAD_CERTIFICATE',
       detail: { reason: 'malformed' },
     })
   t.throws(
     () =>
-      identify(authority.pin, { certificate: make('manager').certificate?.der, chain: [Uint8Array.of(1)] }, 'acceptor', nowMs),
+      identifyPeer(
+        authority.pin,
+        { certificate: make('manager').certificate?.der, chain: [Uint8Array.of(1)] },
+        'acceptor',
+        nowMs,
+      ),
     {
       code: 'ERR_SKEIN_BAD_CERTIFICATE',
     },
@@ -160,7 +166,7 @@ t.test('under a retired root, only a manager whose key is on record keeps its ro
     return presentedKey === key
   }
   const meet = (who: Credentials, isOnRecord = records, atMs = nowMs) =>
-    identify(rotating.trust, presented(who), 'dialler', atMs, isOnRecord)
+    identifyPeer(rotating.trust, presented(who), 'dialler', atMs, isOnRecord)
   t.match(meet(manager), { node: 'sleptmanager', role: 'manager', key })
   t.match(
     meet(manager, () => false),

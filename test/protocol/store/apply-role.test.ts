@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Outcome } from '../../../lib/model/command.js'
+import type { CommandOutcome } from '../../../lib/model/command.js'
 import type { NodeRole } from '../../../lib/model/nodes/node.js'
 import { applyCommand } from '../../../lib/protocol/store/apply.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
@@ -13,7 +13,7 @@ const [m1, m2, w1] = ['node00000001', 'node00000002', 'node00000003']
 function founded() {
   const tables = new Tables()
   let index = 0
-  const apply = (...ops: Op[]): Outcome => {
+  const apply = (...ops: Op[]): CommandOutcome => {
     index++
     return applyCommand(tables, command(`r${index}`, ops, index * 10), index).outcome
   }
@@ -24,8 +24,8 @@ function founded() {
   add(m1, 'manager', 1)
   add(m2, 'manager', 2)
   add(w1, 'worker', undefined)
-  const desire = (id: string, role: NodeRole): Outcome => apply({ op: 'node.desire', id, role })
-  const become = (id: string, role: NodeRole, raftId: number): Outcome => apply({ op: 'node.become', id, role, raftId })
+  const desire = (id: string, role: NodeRole): CommandOutcome => apply({ op: 'node.desire', id, role })
+  const become = (id: string, role: NodeRole, raftId: number): CommandOutcome => apply({ op: 'node.become', id, role, raftId })
   return { tables, apply, desire, become }
 }
 const rejected = { ok: false, code: 'ERR_SKEIN_PRECONDITION' }
@@ -95,7 +95,7 @@ t.test('node names are checked by index, and a released name is free again', (t)
   tables.nodes = () => {
     throw new Error('all nodes were walked')
   }
-  const rename = (id: string, name: string): Outcome => apply({ op: 'node.update', id, name })
+  const rename = (id: string, name: string): CommandOutcome => apply({ op: 'node.update', id, name })
   t.match(rename(m1, 'first'), { ok: true })
   t.match(rename(w1, 'first'), { ok: false, code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'first' } })
   t.match(rename(w1, m1), { ok: false, code: 'ERR_SKEIN_ALREADY_EXISTS' }, 'an id is no name for others')

@@ -1,9 +1,9 @@
 import { deepStrictEqual } from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
-import type { Outcome } from '../../../lib/model/command.js'
+import type { CommandOutcome } from '../../../lib/model/command.js'
 import type { Service } from '../../../lib/model/spec/service.js'
-import { canAdvance, rank, type Task, taskId } from '../../../lib/model/tasks/task.js'
+import { canAdvance, type Task, taskId, taskStateRank } from '../../../lib/model/tasks/task.js'
 import { applyCommand } from '../../../lib/protocol/store/apply.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { brokenInvariants } from '../../../lib/protocol/store/invariants.js'
@@ -18,7 +18,7 @@ const web = { name: 'web', task: { command: ['node', 'server.js'] }, mode: { rep
 class Fixture {
   readonly tables = new Tables()
   #index = 0
-  apply(...ops: Op[]): Outcome {
+  apply(...ops: Op[]): CommandOutcome {
     this.#index++
     return applyCommand(this.tables, command(`r${this.#index}`, ops, this.#index * 10), this.#index).outcome
   }
@@ -111,7 +111,7 @@ t.test('task states never go back, assignments never change, and task ids are ne
             continue
           }
           const rises = object.observed === was.observed || canAdvance(was.observed, object.observed)
-          deepStrictEqual(rises && rank(object.desired) >= rank(was.desired), true)
+          deepStrictEqual(rises && taskStateRank(object.desired) >= taskStateRank(was.desired), true)
           if (was.node !== undefined) deepStrictEqual(object.node, was.node)
         }
       }
@@ -419,7 +419,7 @@ t.test('a status report causes no version conflict for an operator’s update', 
 
 t.test('a key is put under a condition, listed by prefix in order, and bounded', async (t) => {
   const fixture = new Fixture()
-  const put = (key: string, ifVersion?: number | 'absent'): Outcome =>
+  const put = (key: string, ifVersion?: number | 'absent'): CommandOutcome =>
     fixture.apply({ op: 'kv.put', key, value: Uint8Array.of(1), ...(ifVersion !== undefined && { ifVersion }) })
   t.same(put('b/2', 'absent'), { ok: true, version: 1 })
   t.match(put('b/2', 'absent'), { ok: false, code: 'ERR_SKEIN_VERSION_CONFLICT', detail: { current: { version: 1 } } })

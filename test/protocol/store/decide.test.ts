@@ -5,7 +5,7 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import { applyCommand } from '../../../lib/protocol/store/apply.js'
 import type { Op, StoreCommand } from '../../../lib/protocol/store/command.js'
 import { decodeCommand, encodeCommand } from '../../../lib/protocol/store/command-codec.js'
-import { decide } from '../../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../lib/protocol/store/resources/service/decide.js'
 import { Tables } from '../../../lib/protocol/store/tables.js'
 import { command, op } from './commands.js'
 import { found } from './harness.js'
@@ -14,7 +14,7 @@ import { found } from './harness.js'
 function apply(tables: Tables, input: StoreCommand, index: number): string {
   let ops: readonly Op[] = []
   try {
-    ops = decide(tables, input.ops)
+    ops = resolveServiceOps(tables, input.ops)
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
     applyCommand(tables, { ...input, ops: [] }, index)
@@ -40,7 +40,7 @@ t.test('resolving specs on the leader gives the same services as resolving them 
       applyCommand(deciding, first(1), 1)
       applyCommand(decided, first(2), 1)
       for (const [index, each] of ops.entries()) {
-        // Use one operation per command, because `decide` sees only the state from before the command.
+        // Use one operation per command, because `resolveServiceOps` sees only the state from before the command.
         const one = command(`request-${index}`, [each], index)
         const codes = [deciding, decided].map((tables) => apply(tables, one, index + 2))
         if (codes[0] !== codes[1]) return false

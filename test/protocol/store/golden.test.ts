@@ -11,7 +11,7 @@ import {
   Tables,
   tablesFromChunks,
 } from '../../../lib/protocol/store/index.js'
-import { decide } from '../../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../lib/protocol/store/resources/service/decide.js'
 import { packRow } from '../../../lib/protocol/store/row-codec.js'
 import { history } from './history.js'
 
@@ -24,7 +24,12 @@ t.test('the log, snapshots and backups of level 5 keep their bytes', async (t) =
   const rejected: string[] = []
   let tables = new Tables()
   for (const [at, op] of history.entries()) {
-    const entry = encodeCommand({ requestId: `r${at}`, atMs: 1_700_000_000_000, by: 'leader', ops: decide(tables, [op]) })
+    const entry = encodeCommand({
+      requestId: `r${at}`,
+      atMs: 1_700_000_000_000,
+      by: 'leader',
+      ops: resolveServiceOps(tables, [op]),
+    })
     const { outcome } = applyCommand(tables, decodeCommand(entry), at + 1, 1)
     if (!outcome.ok) rejected.push(`${op.op}: ${outcome.message}`)
     hashes.log.update(entry)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Machine, machinesMax, tailBytesMax } from '../../../lib/model/apps/machine.js'
+import { type MachineRecord, machinesMax, tailBytesMax } from '../../../lib/model/apps/machine.js'
 import { brokenInvariants, type Tables } from '../../../lib/protocol/store/index.js'
 import type { MachineOp } from '../../../lib/protocol/store/resources/machine/ops.js'
 import { fullTailRejection } from '../../../lib/protocol/store/resources/machine/ops.js'
@@ -24,7 +24,7 @@ async function open() {
   await submit({ op: 'machine.open', name })
   for (let count = 0; count < 40; count++) await submit(append)
   const tables = store.view() as Tables
-  return { submit, tables, record: () => tables.machines.get(name) as Machine }
+  return { submit, tables, record: () => tables.machines.get(name) as MachineRecord }
 }
 
 t.test('a checkpoint drops exactly the commands that it includes', async (t) => {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { requestedRollback } from '../../../lib/control/orchestrator/index.js'
 import type { Service } from '../../../lib/model/spec/service.js'
 import { usageOf } from '../../../lib/protocol/store/resources/namespace/quotas.js'
-import { decide } from '../../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../lib/protocol/store/resources/service/decide.js'
 import { gib, reserving, TenantCluster } from './tenant-cluster.js'
 
 const privileged = { task: { image: 'app', container: { privileged: true } } }
@@ -38,7 +38,9 @@ t.test('a group closes only when nothing uses it, and stays closed for a rollbac
 t.test('apply refuses a write that the leader decided before the namespace changed', async (t) => {
   const cluster = new TenantCluster({ shop: { allow: ['privileged'], quota: { tasks: 3 } } })
   const decided = (name: string, more: object) =>
-    decide(cluster.tables, [{ op: 'service.create', id: name, namespace: 'shop', spec: { name, ...reserving(2, 1), ...more } }])
+    resolveServiceOps(cluster.tables, [
+      { op: 'service.create', id: name, namespace: 'shop', spec: { name, ...reserving(2, 1), ...more } },
+    ])
   const [a, b, c] = [decided('a', {}), decided('b', {}), decided('c', { ...privileged, mode: { replicas: 1 } })]
   cluster.change('shop', { allow: [] })
   cluster.apply(...a)

@@ -7,7 +7,7 @@ import { eventsRetained, tenantsEventLinesMax } from '../../../lib/model/event.j
 import { inNamespace } from '../../../lib/model/tenants/namespace.js'
 import type { Quota } from '../../../lib/model/tenants/quota.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
-import { type Change, snapshotChunks, type Tables, tablesFromChunks } from '../../../lib/protocol/store/index.js'
+import { type RecordChange, snapshotChunks, type Tables, tablesFromChunks } from '../../../lib/protocol/store/index.js'
 import { EventTable } from '../../../lib/protocol/store/resources/event/table.js'
 import { ChangeWindows, retainedMax, tenantWindowsBytesMax } from '../../../lib/protocol/store/watch/change-windows.js'
 import { found, openHarness, put } from './harness.js'
@@ -184,7 +184,13 @@ t.test('floods of changes cost quiet namespaces none of theirs, and all windows 
   const windows = new ChangeWindows(0)
   let version = 0
   const add = (namespace: string, value: Uint8Array): void => {
-    const change: Change = { type: 'set', kind: 'kv', version: ++version, object: { key: 'k', value, version }, was: undefined }
+    const change: RecordChange = {
+      type: 'set',
+      kind: 'kv',
+      version: ++version,
+      object: { key: 'k', value, version },
+      was: undefined,
+    }
     windows.add(namespace, change)
   }
   const [small, large] = [new Uint8Array(1), new Uint8Array(2 ** 20)]

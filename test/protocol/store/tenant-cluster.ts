@@ -3,7 +3,7 @@
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { SettingsChange } from '../../../lib/model/tenants/namespace-settings.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
-import { decide } from '../../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../lib/protocol/store/resources/service/decide.js'
 import { BenchCluster, type NodeShape } from '../../control/orchestrator/bench-cluster.js'
 
 export const gib = 2 ** 30
@@ -16,7 +16,7 @@ export class TenantCluster extends BenchCluster {
   }
 
   override apply(...ops: readonly Op[]): void {
-    super.apply(...decide(this.tables, ops))
+    super.apply(...resolveServiceOps(this.tables, ops))
   }
 
   override node(name: string, shape: NodeShape = {}): string {

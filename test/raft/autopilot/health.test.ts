@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import t from 'tap'
 import {
   type AutopilotView,
-  Health,
   type LeaderObservation,
+  MemberHealthTracker,
   planAutopilot,
   resolveAutopilotOptions,
 } from '../../../lib/raft/autopilot/index.js'
@@ -41,7 +41,7 @@ const observation = ({
   heardAtMs: (id) => heard[id],
 })
 
-const fresh = () => new Health({ lagEntriesMax: 10, lateMs: 1_000 })
+const fresh = () => new MemberHealthTracker({ lagEntriesMax: 10, lateMs: 1_000 })
 const of = (view: AutopilotView, id: RaftId) => view.members.get(id)
 
 t.test('a new leader ignores silence from before its term', async (t) => {
@@ -107,7 +107,7 @@ t.test('no step loses the quorum, and dead voters are replaced while learners re
         behaviours.slice(2).map((_, i) => i + 4),
       )
       const removed = new Set<RaftId>()
-      const health = new Health({ lagEntriesMax: 10, lateMs: 1_000 })
+      const health = new MemberHealthTracker({ lagEntriesMax: 10, lateMs: 1_000 })
       const heard: Record<number, number> = {}
       for (let nowMs = 0; nowMs <= 600_000; nowMs += 250) {
         const members = [...now.voters, ...now.learners]

@@ -5,7 +5,7 @@ import { type MessageFields, makeMessage } from '../../../lib/raft/core/index.js
 import { Ticker } from '../../../lib/raft/runner/elections/ticker.js'
 import { RunnerCounts } from '../../../lib/raft/runner/metrics.js'
 import { SummaryCollector } from '../../../lib/raft/runner/summary.js'
-import { RoundTrips } from '../../../lib/raft/runner/wire/round-trips.js'
+import { HeartbeatRoundTrips } from '../../../lib/raft/runner/wire/round-trips.js'
 import { bytes, Cluster, voters } from './cluster.js'
 
 /** Slow ticks keep a busy machine from causing an election. */
@@ -141,7 +141,7 @@ t.test('every metric is a finite number, or a table of them', async (t) => {
 })
 
 t.test('round trips belong to the heartbeat that was answered, in the term of the leader', (t) => {
-  const trips = new RoundTrips()
+  const trips = new HeartbeatRoundTrips()
   const context = (beat: number) => {
     const bytes = Buffer.alloc(16)
     bytes.writeBigUInt64BE(BigInt(beat), 8)

@@ -4,7 +4,7 @@ import { isSkeinError } from '../../../lib/base/errors.js'
 import { decode, encode } from '../../../lib/base/wire/index.js'
 import type { Entry } from '../../../lib/raft/core/state.js'
 import { entriesMaxBytes, packEntries, unpackEntries } from '../../../lib/raft/wal/entry-codec.js'
-import { Packer, Scratch, Unpacker } from '../../../lib/raft/wal/msgpack.js'
+import { Packer, ScratchBuffer, Unpacker } from '../../../lib/raft/wal/msgpack.js'
 
 type Plain = null | boolean | number | Uint8Array | readonly Plain[]
 
@@ -106,7 +106,7 @@ t.test('entries come out the same however much of them was packed or read before
         // Another leader's entries in place of the end of the log.
         if (isReplaced) log = [...log.slice(0, a), ...entriesOf(a + 1, 30 - a, b)]
         const part = log.slice(Math.min(a, b), Math.max(a, b))
-        const packer = new Packer(entriesMaxBytes(part), viaScratch ? new Scratch() : undefined)
+        const packer = new Packer(entriesMaxBytes(part), viaScratch ? new ScratchBuffer() : undefined)
         packEntries(packer, part)
         const found = unpackEntries(new Unpacker(new Uint8Array(packer.finish()), 'test'))
         if (print(found) !== print(part)) throw new Error(`found ${print(found)}, expected ${print(part)}`)

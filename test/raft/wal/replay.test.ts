@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Entry } from '../../../lib/raft/core/state.js'
 import type { SnapshotMark, WalBatch } from '../../../lib/raft/wal/batch.js'
-import { Replay, ReplayError, WalHead } from '../../../lib/raft/wal/replay.js'
+import { ReplayError, WalHead, WalReplay } from '../../../lib/raft/wal/replay.js'
 
 const conf = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 
@@ -16,7 +16,7 @@ function mark(kind: SnapshotMark['kind'], index: number): SnapshotMark {
 }
 
 function contentsOf(...batches: readonly WalBatch[]) {
-  const replay = new Replay()
+  const replay = new WalReplay()
   for (const batch of batches) replay.apply(batch)
   return replay.contents()
 }

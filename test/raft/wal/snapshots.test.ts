@@ -4,7 +4,7 @@ import { seededRandom } from '../../../lib/base/random.js'
 import type { ConfState, Entry } from '../../../lib/raft/core/state.js'
 import type { SnapshotMeta } from '../../../lib/raft/wal/batch.js'
 import { RaftDisk } from '../../../lib/raft/wal/raft-disk.js'
-import { Snapshots } from '../../../lib/raft/wal/snapshots.js'
+import { SnapshotStore } from '../../../lib/raft/wal/snapshots.js'
 import { cutPowerAfter, FaultyDisk, systemError } from './faulty-disk.js'
 
 const dir = '/data/snapshots'
@@ -23,17 +23,17 @@ async function gather(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
 
 t.test('a snapshot is read back as it was saved, with its configuration', async (t) => {
   const files = new FaultyDisk()
-  const snapshots = await Snapshots.open({ dir, files })
+  const snapshots = await SnapshotStore.open({ dir, files })
   const sizeBytes = await snapshots.save(meta(7), chunks)
   t.ok(sizeBytes > 5000)
-  const again = await Snapshots.open({ dir, files: files.afterPowerCut(seededRandom(2)) })
+  const again = await SnapshotStore.open({ dir, files: files.afterPowerCut(seededRandom(2)) })
   t.strictSame(again.list(), [{ index: 7, term: 2 }])
   t.strictSame(await again.meta({ index: 7, term: 2 }), meta(7))
   t.ok((await gather(again.read({ index: 7, term: 2 }))).equals(Buffer.concat(chunks)))
 })
 
 t.test('only the newest ones stay, and one that is not marked yet', async (t) => {
-  const snapshots = await Snapshots.open({ dir, files: new FaultyDisk(), keep: 2 })
+  const snapshots = await SnapshotStore.open({ dir, files: new FaultyDisk(), keep: 2 })
   for (const index of [10, 20, 30, 40]) await snapshots.save(meta(index), chunks)
   await snapshots.prune(meta(30))
   t.strictSame(
@@ -49,7 +49,7 @@ t.test('only the newest ones stay, and one that is not marked yet', async (t) =>
 
 t.test('a source that fails, or a disk that is full, leaves no file behind', async (t) => {
   const files = new FaultyDisk()
-  const snapshots = await Snapshots.open({ dir, files })
+  const snapshots = await SnapshotStore.open({ dir, files })
   async function* broken(): AsyncGenerator<Uint8Array> {
     yield Buffer.from('half')
     throw new Error('the link broke')
@@ -63,7 +63,7 @@ t.test('a source that fails, or a disk that is full, leaves no file behind', asy
 
 t.test('a flipped bit or a cut anywhere in a snapshot is found before its end is reached', async (t) => {
   const files = new FaultyDisk()
-  const snapshots = await Snapshots.open({ dir, files })
+  const snapshots = await SnapshotStore.open({ dir, files })
   const small = [Buffer.from('abcdefgh'), Buffer.from('ijklmnop')]
   await snapshots.save(meta(3), small)
   const path = files.paths()[0] as string
@@ -75,7 +75,7 @@ t.test('a flipped bit or a cut anywhere in a snapshot is found before its end is
     for (const damaged of [flipped, intact.subarray(0, at)]) {
       const copy = new FaultyDisk()
       copy.put(path, damaged)
-      const read = await gather((await Snapshots.open({ dir, files: copy })).read(meta(3))).catch((error: unknown) => error)
+      const read = await gather((await SnapshotStore.open({ dir, files: copy })).read(meta(3))).catch((error: unknown) => error)
       if (read instanceof Buffer && read.equals(Buffer.concat(small))) passed++
       else if (!isSkeinError(read, 'ERR_SKEIN_CORRUPT')) t.fail(`byte ${at}: ${String(read)}`)
     }
@@ -160,7 +160,7 @@ t.test('a log whose snapshot is gone, and snapshots whose log is gone, are refus
 })
 
 t.test('concurrent removals of the same snapshots do not conflict', async (t) => {
-  const snapshots = await Snapshots.open({ dir, files: new FaultyDisk(), keep: 1 })
+  const snapshots = await SnapshotStore.open({ dir, files: new FaultyDisk(), keep: 1 })
   for (const index of [10, 20, 30]) await snapshots.save(meta(index), chunks)
   await Promise.all([snapshots.prune(meta(30)), snapshots.prune(meta(30)), snapshots.dropUnmarked(meta(30))])
   t.strictSame(

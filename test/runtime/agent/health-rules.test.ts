@@ -1,6 +1,6 @@
 import t from 'tap'
 import { effectiveHealth, healthTimes, startAllowanceMs } from '../../../lib/model/spec/health.js'
-import { type Health, healthAfter } from '../../../lib/runtime/agent/health-rules.js'
+import { healthAfter, type TaskHealth } from '../../../lib/runtime/agent/health-rules.js'
 
 await t.test('probes, one a second, decide the health of a task', async (t) => {
   const times = healthTimes({ tcp: {}, intervalMs: 1_000, retries: 2, startPeriodMs: 3_000 })
@@ -13,7 +13,7 @@ await t.test('probes, one a second, decide the health of a task', async (t) => {
     '+--': 'unhealthy',
   }
   for (const [probes, state] of Object.entries(cases)) {
-    let health: Health = { state: 'starting' }
+    let health: TaskHealth = { state: 'starting' }
     for (const [index, probe] of probes.split('').entries()) {
       health = healthAfter(health, probe === '+' ? undefined : 'refused', (index + 1) * 1_000, times)
     }

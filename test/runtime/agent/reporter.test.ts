@@ -1,23 +1,23 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
-import { canAdvance, rank, type TaskState, taskStates } from '../../../lib/model/tasks/task.js'
+import { canAdvance, type TaskState, taskStateRank, taskStates } from '../../../lib/model/tasks/task.js'
 import type { TaskReport } from '../../../lib/protocol/contract/peers/session.js'
-import { Reporter, reportsMax } from '../../../lib/runtime/agent/reporter.js'
+import { reportsMax, StatusReporter } from '../../../lib/runtime/agent/reporter.js'
 import { settle } from './fakes.js'
 
 const report = (id: string, state: TaskState): TaskReport => ({ id, state, message: state })
 const ignoreForget = (): void => {}
 
 /** Resolves when all that is known has been acknowledged. */
-async function flushed(reporter: Reporter): Promise<void> {
+async function flushed(reporter: StatusReporter): Promise<void> {
   while (reporter.due(1).length > 0) await settle(1)
 }
 
 /** Runs a reporter for one session; resolves when that is over. */
 function session(
   t: { teardown(action: () => unknown): void },
-  reporter: Reporter,
+  reporter: StatusReporter,
   send: (reports: readonly TaskReport[]) => Promise<void>,
 ) {
   const over = new AbortController()
@@ -36,7 +36,7 @@ function session(
 }
 
 t.test('while a message is under way changes gather, and only the latest of each task is sent', async (t) => {
-  const reporter = new Reporter()
+  const reporter = new StatusReporter()
   const sent: string[][] = []
   const gate = deferred()
   reporter.update(report('a', 'accepted'))
@@ -51,7 +51,7 @@ t.test('while a message is under way changes gather, and only the latest of each
 })
 
 t.test('no message is longer than its bound', async (t) => {
-  const reporter = new Reporter()
+  const reporter = new StatusReporter()
   for (let i = 0; i < reportsMax * 2 + 5; i++) reporter.update(report(`t${i}`, 'running'))
   const sizes: number[] = []
   session(t, reporter, async (reports) => void sizes.push(reports.length))
@@ -60,7 +60,7 @@ t.test('no message is longer than its bound', async (t) => {
 })
 
 t.test('a failed message loses nothing, and the next session begins with everything', async (t) => {
-  const reporter = new Reporter()
+  const reporter = new StatusReporter()
   reporter.update(report('a', 'running'))
   reporter.update(report('b', 'running'))
   const first: string[] = []
@@ -80,7 +80,7 @@ t.test('a failed message loses nothing, and the next session begins with everyth
 })
 
 t.test('a forgotten task is not reported again', async (t) => {
-  const reporter = new Reporter()
+  const reporter = new StatusReporter()
   reporter.update(report('a', 'running'))
   reporter.forget('a')
   let messages = 0
@@ -95,7 +95,7 @@ t.test('the reported states of a task only advance, in whatever order updates ar
     fc.asyncProperty(
       fc.array(fc.tuple(fc.constantFrom('a', 'b'), fc.constantFrom(...taskStates), fc.boolean())),
       async (updates) => {
-        const reporter = new Reporter()
+        const reporter = new StatusReporter()
         const sent = new Map<string, TaskState[]>()
         const over = session(t, reporter, async (reports) => {
           for (const { id, state } of reports) sent.set(id, [...(sent.get(id) ?? []), state])
@@ -111,7 +111,7 @@ t.test('the reported states of a task only advance, in whatever order updates ar
         over.end()
         await over.ended
         for (const [id, states] of sent) {
-          const isRising = states.every((state, i) => i === 0 || rank(state) > rank(states[i - 1] as TaskState))
+          const isRising = states.every((state, i) => i === 0 || taskStateRank(state) > taskStateRank(states[i - 1] as TaskState))
           if (!isRising || states.at(-1) !== highest.get(id)) return false
         }
         return sent.size === highest.size
@@ -121,7 +121,7 @@ t.test('the reported states of a task only advance, in whatever order updates ar
 })
 
 t.test('due returns unacknowledged reports up to the limit, terminal states first', async (t) => {
-  const reporter = new Reporter()
+  const reporter = new StatusReporter()
   reporter.update(report('a', 'running'))
   reporter.update(report('b', 'failed'))
   t.same(
@@ -137,7 +137,7 @@ t.test('due returns unacknowledged reports up to the limit, terminal states firs
 
 t.test('gossip carries ends at once, and other states only if no session has delivered them', async (t) => {
   const rows: string[] = []
-  const reporter = new Reporter({ set: ({ id, state }) => void rows.push(`${id} ${state}`), delete: () => {} })
+  const reporter = new StatusReporter({ set: ({ id, state }) => void rows.push(`${id} ${state}`), delete: () => {} })
   const stalled = deferred()
   const { ended, end } = session(t, reporter, async ([first]) => (first?.id === 'late' ? await stalled.promise : undefined))
   reporter.update(report('delivered', 'running'))

@@ -2,14 +2,14 @@ import t from 'tap'
 import { LevelStorage, MemoryStorage } from '../../../lib/base/storage/index.js'
 import { makeKey } from '../../../lib/base/storage/keyspace.js'
 import { encode } from '../../../lib/base/wire/codec.js'
-import { TaskDb, type TaskRow } from '../../../lib/runtime/agent/stored/task-db.js'
+import { type StoredTask, TaskDb } from '../../../lib/runtime/agent/stored/task-db.js'
 import { aTask } from './fakes.js'
 
-const row = (id: string): TaskRow => ({ task: aTask(id), report: { id, state: 'running', message: 'started' } })
+const row = (id: string): StoredTask => ({ task: aTask(id), report: { id, state: 'running', message: 'started' } })
 
 t.test('a row is read back as it was written, including undefined fields', async (t) => {
   const db = new TaskDb(new MemoryStorage())
-  const full: TaskRow = {
+  const full: StoredTask = {
     task: {
       ...aTask('b.1.1'),
       spec: {
@@ -45,8 +45,8 @@ t.test('rows of others in the same storage are left alone', async (t) => {
 
 t.test('an unreadable row is removed, and all other tasks count as started until a complete assignment arrives', async (t) => {
   const storage = new MemoryStorage()
-  const assigned: TaskRow = { task: aTask('b.1.1'), report: { id: 'b.1.1', state: 'assigned', message: 'assigned' } }
-  const ended: TaskRow = { task: aTask('c.1.1'), report: { id: 'c.1.1', state: 'complete', message: 'finished' } }
+  const assigned: StoredTask = { task: aTask('b.1.1'), report: { id: 'b.1.1', state: 'assigned', message: 'assigned' } }
+  const ended: StoredTask = { task: aTask('c.1.1'), report: { id: 'c.1.1', state: 'complete', message: 'finished' } }
   for (const value of [
     encode({ task: aTask('a.1.1') }),
     encode({ task: { ...aTask('a.1.1'), desired: 'sideways' } }),

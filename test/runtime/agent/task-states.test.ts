@@ -1,8 +1,21 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { parseTaskText } from '../../../lib/model/legacy-text/tasks.js'
-import { canAdvance, type DesiredState, isTerminal, rank, type TaskState, taskStates } from '../../../lib/model/tasks/task.js'
-import { laterDesired, next, type Observation, observe, type StepResult } from '../../../lib/runtime/agent/task-states.js'
+import {
+  canAdvance,
+  type DesiredState,
+  isTerminal,
+  type TaskState,
+  taskStateRank,
+  taskStates,
+} from '../../../lib/model/tasks/task.js'
+import {
+  laterDesired,
+  nextTaskAction,
+  type ObservedTaskState,
+  stateAfterStep,
+  type TaskStepResult,
+} from '../../../lib/runtime/agent/task-states.js'
 
 const desiredStates: readonly DesiredState[] = ['ready', 'running', 'shutdown', 'remove']
 const agentStates: readonly TaskState[] = ['assigned', 'accepted', 'preparing', 'ready', 'starting', 'running']
@@ -12,14 +25,17 @@ t.test('the normal path is accepted, preparing, ready, starting, running, comple
   let state: TaskState = 'assigned'
   let hasUnit = false
   for (;;) {
-    const action = next(state, 'running', hasUnit)
+    const action = nextTaskAction(state, 'running', hasUnit)
     if (action.type === 'end') break
-    const outcomes: Record<string, StepResult> = {
+    const outcomes: Record<string, TaskStepResult> = {
       prepare: { type: 'prepared' },
       start: { type: 'started' },
       wait: { type: 'ended', code: 0 },
     }
-    state = action.type === 'advance' ? action.to : (observe(state, outcomes[action.type] as StepResult) as Observation).state
+    state =
+      action.type === 'advance'
+        ? action.to
+        : (stateAfterStep(state, outcomes[action.type] as TaskStepResult) as ObservedTaskState).state
     if (action.type === 'prepare') hasUnit = true
     walked.push(state)
   }
@@ -27,21 +43,21 @@ t.test('the normal path is accepted, preparing, ready, starting, running, comple
 })
 
 t.test('a task with desired state ready is prepared and held until the desired state is running', async (t) => {
-  t.same(next('preparing', 'ready', false), { type: 'prepare' })
-  t.same(next('ready', 'ready', true), { type: 'hold' })
-  t.same(next('ready', 'running', true), { type: 'advance', to: 'starting' })
+  t.same(nextTaskAction('preparing', 'ready', false), { type: 'prepare' })
+  t.same(nextTaskAction('ready', 'ready', true), { type: 'hold' })
+  t.same(nextTaskAction('ready', 'running', true), { type: 'advance', to: 'starting' })
 })
 
 t.test('a task that is ready but lost its unit in a restart is prepared again without a step back', async (t) => {
-  t.same(next('ready', 'running', false), { type: 'prepare' })
-  t.equal(observe('ready', { type: 'prepared' }), undefined)
+  t.same(nextTaskAction('ready', 'running', false), { type: 'prepare' })
+  t.equal(stateAfterStep('ready', { type: 'prepared' }), undefined)
 })
 
 t.test('an error before the start rejects the task, and a later error fails it', async (t) => {
   for (const state of agentStates) {
-    const wanted = rank(state) < rank('starting') ? 'rejected' : 'failed'
+    const wanted = taskStateRank(state) < taskStateRank('starting') ? 'rejected' : 'failed'
     t.same(
-      observe(state, { type: 'refused', reason: { code: 'other', detail: 'no' } }),
+      stateAfterStep(state, { type: 'refused', reason: { code: 'other', detail: 'no' } }),
       { state: wanted, reason: { code: 'other', detail: 'no' } },
       state,
     )
@@ -49,13 +65,13 @@ t.test('an error before the start rejects the task, and a later error fails it',
 })
 
 t.test('an exit code of 0 completes, every other one fails, both with a reason', async (t) => {
-  t.same(observe('running', { type: 'ended', code: 0 }), { state: 'complete', reason: { code: 'finished' }, exitCode: 0 })
-  t.same(observe('running', { type: 'ended', code: 3 }), {
+  t.same(stateAfterStep('running', { type: 'ended', code: 0 }), { state: 'complete', reason: { code: 'finished' }, exitCode: 0 })
+  t.same(stateAfterStep('running', { type: 'ended', code: 3 }), {
     state: 'failed',
     reason: { code: 'exited', exitCode: 3 },
     exitCode: 3,
   })
-  t.same(observe('running', { type: 'ended', code: 137, reason: { code: 'other', detail: 'killed by SIGKILL' } }), {
+  t.same(stateAfterStep('running', { type: 'ended', code: 137, reason: { code: 'other', detail: 'killed by SIGKILL' } }), {
     state: 'failed',
     reason: { code: 'other', detail: 'killed by SIGKILL' },
     exitCode: 137,
@@ -64,7 +80,7 @@ t.test('an exit code of 0 completes, every other one fails, both with a reason',
 
 t.test('a terminal state never changes, whatever is desired or observed', async (t) => {
   for (const state of taskStates.filter(isTerminal)) {
-    for (const desire of desiredStates) t.same(next(state, desire, true), { type: 'end' })
+    for (const desire of desiredStates) t.same(nextTaskAction(state, desire, true), { type: 'end' })
   }
 })
 
@@ -86,9 +102,9 @@ t.test('the desired state never moves backwards', async () => {
   )
 })
 
-const outcome: fc.Arbitrary<StepResult> = fc.oneof(
-  fc.constant<StepResult>({ type: 'prepared' }),
-  fc.constant<StepResult>({ type: 'started' }),
+const outcome: fc.Arbitrary<TaskStepResult> = fc.oneof(
+  fc.constant<TaskStepResult>({ type: 'prepared' }),
+  fc.constant<TaskStepResult>({ type: 'started' }),
   fc.record({ type: fc.constant('ended' as const), code: fc.integer({ min: 0, max: 255 }) }),
   fc.record({ type: fc.constant('stopped' as const) }),
   fc.record({ type: fc.constant('refused' as const), reason: fc.string().map(parseTaskText) }),
@@ -109,7 +125,7 @@ t.test(
         let desired = first
         let hasUnit = false
         let starts = 0
-        const to = (observation: Observation | undefined): void => {
+        const to = (observation: ObservedTaskState | undefined): void => {
           if (observation === undefined) return
           if (!canAdvance(state, observation.state)) throw new Error(`${state} → ${observation.state}`)
           state = observation.state
@@ -119,22 +135,22 @@ t.test(
           else if (step.type === 'restart') hasUnit = false
           // A late or stale outcome must never move the state backwards.
           else if (step.type === 'stray') {
-            const found = observe(state, step.outcome)
+            const found = stateAfterStep(state, step.outcome)
             if (found !== undefined && (isTerminal(state) || !canAdvance(state, found.state))) return false
           } else {
-            const action = next(state, desired, hasUnit)
-            const refused: StepResult = { type: 'refused', reason: { code: 'other', detail: 'no' } }
+            const action = nextTaskAction(state, desired, hasUnit)
+            const refused: TaskStepResult = { type: 'refused', reason: { code: 'other', detail: 'no' } }
             if (action.type === 'advance') {
               if (action.to === 'starting' && desired !== 'running') return false
               to({ state: action.to, reason: { code: action.to } })
             } else if (action.type === 'prepare') {
-              to(observe(state, step.goesWell ? { type: 'prepared' } : refused))
+              to(stateAfterStep(state, step.goesWell ? { type: 'prepared' } : refused))
               hasUnit = step.goesWell
             } else if (action.type === 'start') {
               if (desired !== 'running' || ++starts > 1) return false
-              to(observe(state, step.goesWell ? { type: 'started' } : refused))
-            } else if (action.type === 'wait') to(observe(state, { type: 'ended', code: step.code }))
-            else if (action.type === 'stop') to(observe(state, { type: 'stopped' }))
+              to(stateAfterStep(state, step.goesWell ? { type: 'started' } : refused))
+            } else if (action.type === 'wait') to(stateAfterStep(state, { type: 'ended', code: step.code }))
+            else if (action.type === 'stop') to(stateAfterStep(state, { type: 'stopped' }))
             else if (action.type === 'hold' && desired !== 'ready') return false
             if (action.type === 'stop' && state !== 'shutdown') return false
           }
@@ -153,18 +169,20 @@ t.test('repeated actions always reach an end: no state loops', async () => {
       let present: TaskState = state
       let unit = hasUnit
       for (let actions = 0; actions < 10; actions++) {
-        const action = next(present, desired, unit)
+        const action = nextTaskAction(present, desired, unit)
         if (action.type === 'end') return true
         if (action.type === 'hold') return desired === 'ready'
         if (action.type === 'prepare') unit = true
-        const outcomes: Record<string, StepResult> = {
+        const outcomes: Record<string, TaskStepResult> = {
           prepare: { type: 'prepared' },
           start: { type: 'started' },
           wait: { type: 'ended', code: 1 },
           stop: { type: 'stopped' },
         }
         present =
-          action.type === 'advance' ? action.to : (observe(present, outcomes[action.type] as StepResult)?.state ?? present)
+          action.type === 'advance'
+            ? action.to
+            : (stateAfterStep(present, outcomes[action.type] as TaskStepResult)?.state ?? present)
       }
       return false
     }),

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
-import type { TaskWitness } from '../../../lib/runtime/agent/index.js'
+import type { TaskStateListener } from '../../../lib/runtime/agent/index.js'
 import { bench } from './bench.js'
 import { aTask, complete, incremental, settle } from './fakes.js'
 
 /** Records each notification: the desired state unless it is `running`, and the observed state. */
-function listener(): { readonly witness: TaskWitness; changes(): string[] } {
+function listener(): { readonly witness: TaskStateListener; changes(): string[] } {
   const reported: string[] = []
   return {
     witness: {

@@ -1,13 +1,13 @@
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { emptyCatalog } from '../../../lib/model/traffic/catalog.js'
-import { Balancer, Catalog, type Choice, findPort } from '../../../lib/runtime/discovery/index.js'
+import { Balancer, type BalancerRequest, Catalog, findPort } from '../../../lib/runtime/discovery/index.js'
 
 function balancerOver(ids: string) {
   const catalog = new Catalog()
   catalog.apply({ ...emptyCatalog, tasks: [...ids].map((id) => ({ id, service: 'web', node: id, address: '', state: 'ready' })) })
   const balancer = new Balancer(catalog, seededRandom(1))
-  const picks = (count: number, choice: Partial<Choice> = {}, nowMs = 0): string =>
+  const picks = (count: number, choice: Partial<BalancerRequest> = {}, nowMs = 0): string =>
     Array.from(
       { length: count },
       (_, at) => balancer.pick({ service: 'web', source: `10.0.0.${at}`, ...choice }, nowMs)?.id,

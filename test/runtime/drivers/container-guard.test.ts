@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { ContainerGuard, removeGuarded } from '../../../lib/runtime/drivers/docker/container-guard.js'
 import { Engine } from '../../../lib/runtime/drivers/docker/engine.js'
-import { Pauses } from '../../../lib/runtime/drivers/docker/pauses.js'
+import { PausedContainers } from '../../../lib/runtime/drivers/docker/pauses.js'
 
 t.test('a container that is paused when its peer hangs or ends is resumed, and not removed', async (t) => {
   const dir = t.testdir()
@@ -21,7 +21,7 @@ t.test('a container that is paused when its peer hangs or ends is resumed, and n
     engine.close()
     server.close().closeAllConnections()
   })
-  const pauses = new Pauses(guard)
+  const pauses = new PausedContainers(guard)
   await pauses.set(engine, 'done', true)
   await pauses.set(engine, 'done', false)
   await pauses.set(engine, 'db', true)

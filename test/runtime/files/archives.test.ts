@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
-import { Receiver } from '../../../lib/runtime/files/mirror/receiver.js'
+import { MirrorReceiver } from '../../../lib/runtime/files/mirror/receiver.js'
 import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
 import { archiveEnd, headerOf } from '../../../lib/runtime/files/tar.js'
 import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
@@ -86,7 +86,7 @@ t.test("an archive's ACLs are named, and their mask does not become the group's 
 
 t.test('an import cannot complete an upload that a later import has taken over', async (t) => {
   const dir = t.testdir({ from: { a: '1' } })
-  const receiver = new Receiver([`${dir}/to`])
+  const receiver = new MirrorReceiver([`${dir}/to`])
   const [first, second] = [await RemoteIndex.of(receiver.inventory()), await RemoteIndex.of(receiver.inventory())]
   const feed = (remote: RemoteIndex) =>
     pass(receiver, changesOfTar([tar(`${dir}/from`, '.')], remote, { allowsOutsideLinks: false }))

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { folderInMemory } from '../../../lib/runtime/files/folder.js'
-import { type Listing, planMerge, type Shape } from '../../../lib/runtime/files/merge.js'
-import { digestOf, pack } from '../../../lib/runtime/files/pack.js'
+import { type FileListing, type FileState, planMerge } from '../../../lib/runtime/files/merge.js'
+import { digestOf, packFolder } from '../../../lib/runtime/files/pack.js'
 import { readSent, rootName } from '../../../lib/runtime/files/sent-archive.js'
 import { archiveEnd, headerOf, type TarEntry } from '../../../lib/runtime/files/tar.js'
 import { readTar } from '../../../lib/runtime/files/tar-reader.js'
@@ -20,7 +20,7 @@ t.test('what is packed is read again, whatever the order of the files and the si
   const name = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 60 }).filter((text) => !/[/\0.]/.test(text))
   const files = fc.dictionary(name, fc.uint8Array({ maxLength: 700 }), { maxKeys: 4 })
   const property = fc.asyncProperty(files, fc.integer({ min: 100, max: 900 }), async (input, size) => {
-    const bytes = Buffer.concat(await all(pack(folderInMemory(input, options))))
+    const bytes = Buffer.concat(await all(packFolder(folderInMemory(input, options))))
     const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) => bytes.subarray(at * size, (at + 1) * size))
     let count = 0
     for await (const { path, type, content } of readTar(chunks)) {
@@ -35,7 +35,7 @@ t.test('what is packed is read again, whatever the order of the files and the si
 })
 
 t.test('a damaged archive is read or refused as damaged, and nothing else happens', async (t) => {
-  const full = Buffer.concat(await all(pack(folderInMemory({ ['é'.repeat(80)]: Buffer.from('text') }, options))))
+  const full = Buffer.concat(await all(packFolder(folderInMemory({ ['é'.repeat(80)]: Buffer.from('text') }, options))))
   const property = fc.asyncProperty(fc.nat(full.length - 1), fc.nat(255), fc.nat(2 * full.length), async (at, byte, end) => {
     const bytes = Buffer.from(full).fill(byte, at, at + 1)
     return await all(readTar([bytes.subarray(0, end)])).then(Boolean, ({ code }) => code === 'ERR_SKEIN_BAD_MESSAGE')
@@ -65,8 +65,8 @@ t.test('an archive that leads outside its folder is refused by name', async (t) 
 })
 
 /** `a=1 d/ d/b=2` */
-function listing(text: string): Listing {
-  const shape = (content?: string): Shape => ({
+function listing(text: string): FileListing {
+  const shape = (content?: string): FileState => ({
     type: content ? 'file' : 'directory',
     content: content ?? '',
     mode: 0,

@@ -1,22 +1,22 @@
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import t, { type Test } from 'tap'
-import { type Change, mirrorBlockBytes } from '../../../lib/runtime/files/mirror/changes.js'
+import { type MirrorChange, mirrorBlockBytes } from '../../../lib/runtime/files/mirror/changes.js'
 import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
-import { send } from '../../../lib/runtime/files/mirror/send.js'
-import { walk } from '../../../lib/runtime/files/mirror/walk.js'
+import { sendChanges } from '../../../lib/runtime/files/mirror/send.js'
+import { walkTrees } from '../../../lib/runtime/files/mirror/walk.js'
 import { tarOf } from '../../../lib/runtime/files/mirror-to-tar.js'
 import { imported, stateOf } from './trees.js'
 
 const long = 'x'.repeat(3 * mirrorBlockBytes)
-const live = (root: string) => send([root], new RemoteIndex(), { withExtents: true, isLive: true })
+const live = (root: string) => sendChanges([root], new RemoteIndex(), { withExtents: true, isLive: true })
 const filesIn = (root: string) =>
   Object.fromEntries(stateOf(root).flatMap(({ path, content }) => (path === '0' ? [] : [[path.slice(2), content]])))
 
 /** Edits the files whenever the header of `a` has been sent. */
 async function exportedDuring(t: Test, edit: (a: string, b: string) => void) {
   const dir = t.testdir({ from: { a: long, b: 'b' }, tar: {} })
-  function* changes(): Generator<Change> {
+  function* changes(): Generator<MirrorChange> {
     for (const change of live(`${dir}/from`)) {
       yield change
       if (change.type === 'entry' && change.entry.path === '0/a') edit(`${dir}/from/a`, `${dir}/from/b`)
@@ -45,7 +45,7 @@ t.test('a file that vanishes before it is opened is left out, and its hard link 
   const dir = t.testdir({ a: 'rows' })
   fs.linkSync(`${dir}/a`, `${dir}/b`)
   fs.linkSync(`${dir}/a`, `${dir}/c`)
-  const read = Array.from(walk([dir]), (found) => {
+  const read = Array.from(walkTrees([dir]), (found) => {
     if (found.entry.path === '0/a') fs.rmSync(`${dir}/a`)
     return Array.from(found.readings(), ({ entry }) => `${entry.path} ${entry.link || entry.type}`)
   })

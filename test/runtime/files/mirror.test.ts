@@ -4,11 +4,11 @@ import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { maskOf } from '../../../lib/runtime/files/mirror/attributes.js'
 import { mirrorBlockBytes, PermanentMirrorError } from '../../../lib/runtime/files/mirror/changes.js'
-import { Receiver } from '../../../lib/runtime/files/mirror/receiver.js'
+import { MirrorReceiver } from '../../../lib/runtime/files/mirror/receiver.js'
 import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
 import { checkSeals, writeSeals } from '../../../lib/runtime/files/mirror/seal.js'
-import { send } from '../../../lib/runtime/files/mirror/send.js'
-import { walk } from '../../../lib/runtime/files/mirror/walk.js'
+import { sendChanges } from '../../../lib/runtime/files/mirror/send.js'
+import { walkTrees } from '../../../lib/runtime/files/mirror/walk.js'
 import { archiveEnd, headerOf, type TarEntry } from '../../../lib/runtime/files/tar.js'
 import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
 import { archiveOf, imported, pass, stateOf } from './trees.js'
@@ -28,17 +28,17 @@ t.test('after any edits, a pass makes the trees equal, and so does an archive', 
       () => fs.linkSync(path(), path()),
       () => fs.symlinkSync('none/such', path()),
     ]
-    let [receiver, remote] = [new Receiver([`${dir}/to`]), new RemoteIndex()]
+    let [receiver, remote] = [new MirrorReceiver([`${dir}/to`]), new RemoteIndex()]
     for (let round = 0; round < 4; round++) {
       for (let count = 0; count < 15; count++)
         await Promise.resolve()
           .then(edits[below(edits.length)])
           .catch(() => undefined) // many edits do not fit
       if (round === 2) {
-        receiver = new Receiver([`${dir}/to`])
+        receiver = new MirrorReceiver([`${dir}/to`])
         remote = await RemoteIndex.of(receiver.inventory())
       }
-      await pass(receiver, send([`${dir}/from`], remote, { withExtents: seed % 2 === 0 }))
+      await pass(receiver, sendChanges([`${dir}/from`], remote, { withExtents: seed % 2 === 0 }))
       t.strictSame(stateOf(`${dir}/to`), stateOf(`${dir}/from`), `seed ${seed}`)
     }
     await imported(`${dir}/again`, await archiveOf(`${dir}/from`))
@@ -48,11 +48,11 @@ t.test('after any edits, a pass makes the trees equal, and so does an archive', 
 
 t.test('a change of the same size and time is found, and only its block is sent', async (t) => {
   const dir = t.testdir({ from: {} })
-  const [receiver, remote, content] = [new Receiver([`${dir}/to`]), new RemoteIndex(), Buffer.alloc(1_000_000, 1)]
+  const [receiver, remote, content] = [new MirrorReceiver([`${dir}/to`]), new RemoteIndex(), Buffer.alloc(1_000_000, 1)]
   for (const expected of [content.length, mirrorBlockBytes]) {
     fs.writeFileSync(`${dir}/from/f`, content.fill(expected % 251, 5, 6))
     fs.utimesSync(`${dir}/from/f`, 1_000, 1_000)
-    t.equal(await pass(receiver, send([`${dir}/from`], remote)), expected)
+    t.equal(await pass(receiver, sendChanges([`${dir}/from`], remote)), expected)
   }
   t.ok(fs.readFileSync(`${dir}/to/f`).equals(content))
 })
@@ -60,9 +60,9 @@ t.test('a change of the same size and time is found, and only its block is sent'
 t.test('files shrink before others grow, and a file that grows again meanwhile arrives whole', async (t) => {
   const long = 'x'.repeat(300_000)
   const dir = t.testdir({ from: { a: long, b: 'x', c: 'y' }, to: { a: '', b: long, c: long } })
-  const receiver = new Receiver([`${dir}/to`])
+  const receiver = new MirrorReceiver([`${dir}/to`])
   function* watched(remote: RemoteIndex) {
-    for (const change of send([`${dir}/from`], remote, { withExtents: true })) {
+    for (const change of sendChanges([`${dir}/from`], remote, { withExtents: true })) {
       if (change.type === 'entry' && change.entry.path === '0/a') {
         t.equal(fs.statSync(`${dir}/to/b`).size, 1)
         fs.writeFileSync(`${dir}/from/b`, long)
@@ -109,21 +109,21 @@ t.test('what leads outside its directory is refused by name', async (t) => {
   }
   fs.mkdirSync(`${dir}/to`)
   fs.symlinkSync('..', `${dir}/to/l`)
-  const [{ entry } = t.bailout('no entry') as never] = walk([`${dir}/secret`])
+  const [{ entry } = t.bailout('no entry') as never] = walkTrees([`${dir}/secret`])
   for (const path of ['0/l/secret', '0/../secret', '0/l\u012fsecret', '1/secret'])
-    await t.rejects(pass(new Receiver([`${dir}/to`]), [{ type: 'entry', entry: { ...entry, path } }]), PermanentMirrorError)
+    await t.rejects(pass(new MirrorReceiver([`${dir}/to`]), [{ type: 'entry', entry: { ...entry, path } }]), PermanentMirrorError)
   t.equal(fs.readFileSync(`${dir}/secret`, 'utf8'), 'kept')
 })
 
 t.test('a volume inside another is read and written as a part of it', async (t) => {
   const dir = t.testdir({ from: { a: '1', data: { hidden: '' } }, inner: { rows: '2' }, to: {}, toInner: { old: '' } })
-  const receiver = new Receiver([`${dir}/to`], new Map([['0/data', `${dir}/toInner`]]))
+  const receiver = new MirrorReceiver([`${dir}/to`], new Map([['0/data', `${dir}/toInner`]]))
   await pass(
-    new Receiver([`${dir}/copy`]),
-    send([`${dir}/from`], new RemoteIndex(), { grafts: new Map([['0/data', `${dir}/inner`]]) }),
+    new MirrorReceiver([`${dir}/copy`]),
+    sendChanges([`${dir}/from`], new RemoteIndex(), { grafts: new Map([['0/data', `${dir}/inner`]]) }),
   )
   t.same(fs.readdirSync(`${dir}/copy/data`), ['rows'])
-  await pass(receiver, send([`${dir}/copy`], await RemoteIndex.of(receiver.inventory())))
+  await pass(receiver, sendChanges([`${dir}/copy`], await RemoteIndex.of(receiver.inventory())))
   t.same([fs.readdirSync(`${dir}/to`), stateOf(`${dir}/toInner`)], [['a'], stateOf(`${dir}/inner`)])
 })
 

@@ -1,21 +1,24 @@
 import * as fs from 'node:fs'
-import { type Change, changesIn, type Destination, framesOf } from '../../../lib/runtime/files/mirror/changes.js'
-import { Receiver } from '../../../lib/runtime/files/mirror/receiver.js'
+import { changesIn, framesOf, type ImportDestination, type MirrorChange } from '../../../lib/runtime/files/mirror/changes.js'
+import { MirrorReceiver } from '../../../lib/runtime/files/mirror/receiver.js'
 import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
-import { send } from '../../../lib/runtime/files/mirror/send.js'
-import { walk } from '../../../lib/runtime/files/mirror/walk.js'
+import { sendChanges } from '../../../lib/runtime/files/mirror/send.js'
+import { walkTrees } from '../../../lib/runtime/files/mirror/walk.js'
 import { tarOf } from '../../../lib/runtime/files/mirror-to-tar.js'
 import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
 
 export const stateOf = (root: string) =>
-  Array.from(walk([root]), ({ entry }) => ({
+  Array.from(walkTrees([root]), ({ entry }) => ({
     ...entry,
     isSparse: false,
     content: entry.type === 'file' ? fs.readFileSync(root + entry.path.slice(1), 'latin1') : '',
   }))
 
 /** Resolves with the bytes that had changed. */
-export async function pass(receiver: Receiver, changes: Iterable<Change> | AsyncIterable<Change>): Promise<number> {
+export async function pass(
+  receiver: MirrorReceiver,
+  changes: Iterable<MirrorChange> | AsyncIterable<MirrorChange>,
+): Promise<number> {
   let changedBytes = -1
   for await (const change of receiver.receive(changesIn(framesOf(changes))))
     if (change.type === 'end') changedBytes = change.changedBytes
@@ -24,10 +27,10 @@ export async function pass(receiver: Receiver, changes: Iterable<Change> | Async
 
 export async function archiveOf(root: string): Promise<Buffer> {
   const pieces: Buffer[] = []
-  for await (const change of tarOf(send([root], new RemoteIndex(), { withExtents: true }), new Uint8Array()))
+  for await (const change of tarOf(sendChanges([root], new RemoteIndex(), { withExtents: true }), new Uint8Array()))
     if (change.type === 'data') pieces.push(change.bytes)
   return Buffer.concat(pieces)
 }
 
-export const imported = (root: string, archive: Buffer, destination: Destination = { isSent: false }) =>
-  pass(new Receiver([root]), changesOfTar([archive], new RemoteIndex(), { allowsOutsideLinks: true, destination }))
+export const imported = (root: string, archive: Buffer, destination: ImportDestination = { isSent: false }) =>
+  pass(new MirrorReceiver([root]), changesOfTar([archive], new RemoteIndex(), { allowsOutsideLinks: true, destination }))

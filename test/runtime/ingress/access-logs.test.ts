@@ -2,7 +2,7 @@ import { readdir } from 'node:fs/promises'
 import t from 'tap'
 import { Catalog } from '../../../lib/runtime/discovery/index.js'
 import { AccessLogs } from '../../../lib/runtime/ingress/peer/access-logs.js'
-import { Counters } from '../../../lib/runtime/ingress/proxy/counters.js'
+import { IngressCounters } from '../../../lib/runtime/ingress/proxy/counters.js'
 import type { RequestContext } from '../../../lib/runtime/ingress/proxy/http/request-context.js'
 import { RequestTrace } from '../../../lib/runtime/ingress/proxy/http/request-trace.js'
 
@@ -25,7 +25,7 @@ async function pathsOf(logs: AccessLogs, service: string): Promise<readonly stri
 
 t.test("the newest lines wait for an absent peer, survive its restart, and push out no other service's", async (t) => {
   const dir = t.testdir()
-  const [logs, counters] = [new AccessLogs(dir), new Counters()]
+  const [logs, counters] = [new AccessLogs(dir), new IngressCounters()]
   let isAway = true
   const trace = new RequestTrace({ catalog: new Catalog(), counters, warn: () => undefined }, async (records) => {
     if (isAway) throw new Error('away')

@@ -2,8 +2,8 @@ import { once } from 'node:events'
 import { type AddressInfo, connect } from 'node:net'
 import t from 'tap'
 import { bindTcp } from '../../../lib/runtime/ingress/bind.js'
-import { Counters } from '../../../lib/runtime/ingress/proxy/counters.js'
-import { Front } from '../../../lib/runtime/ingress/proxy/http/front.js'
+import { IngressCounters } from '../../../lib/runtime/ingress/proxy/counters.js'
+import { HttpFrontend } from '../../../lib/runtime/ingress/proxy/http/frontend.js'
 import { httpLimits } from '../../../lib/runtime/ingress/proxy/http/limits.js'
 import { sendRaw } from '../../support/web.js'
 
@@ -16,8 +16,8 @@ for (const [client, scheme, bytes, limits, counter] of [
   ['pipelines without end', 'http', full.repeat(100), {}, 'malformed_requests'],
 ] as const) {
   t.test(`a client that ${client} is dropped and counted`, async (t) => {
-    const counters = new Counters()
-    const front = new Front(
+    const counters = new IngressCounters()
+    const front = new HttpFrontend(
       {
         counters,
         certificateFor: () => undefined,
@@ -37,8 +37,8 @@ for (const [client, scheme, bytes, limits, counter] of [
 }
 
 t.test("a balancer's check is no failed handshake", async (t) => {
-  const [counters, none] = [new Counters(), () => undefined]
-  const front = new Front({
+  const [counters, none] = [new IngressCounters(), () => undefined]
+  const front = new HttpFrontend({
     counters,
     certificateFor: none,
     certificateAt: none,

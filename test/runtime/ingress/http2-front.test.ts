@@ -4,13 +4,13 @@ import { connect, constants, type OutgoingHttpHeaders } from 'node:http2'
 import { type AddressInfo, connect as connectTcp } from 'node:net'
 import t, { type Test } from 'tap'
 import { bindTcp } from '../../../lib/runtime/ingress/bind.js'
-import { Counters } from '../../../lib/runtime/ingress/proxy/counters.js'
-import { Front, type FrontDeps } from '../../../lib/runtime/ingress/proxy/http/front.js'
+import { IngressCounters } from '../../../lib/runtime/ingress/proxy/counters.js'
+import { type FrontDeps, HttpFrontend } from '../../../lib/runtime/ingress/proxy/http/frontend.js'
 import { httpLimits } from '../../../lib/runtime/ingress/proxy/http/limits.js'
-import { ignore } from '../../../lib/runtime/ingress/proxy/splice.js'
+import { ignoreError } from '../../../lib/runtime/ingress/proxy/splice.js'
 
 async function start(t: Test, limits: Partial<typeof httpLimits> = {}) {
-  const [counters, served] = [new Counters(), { count: 0 }]
+  const [counters, served] = [new IngressCounters(), { count: 0 }]
   const serve: FrontDeps['serve'] = (downstream) => {
     served.count++
     if (downstream.head.url === '/open') return
@@ -26,17 +26,17 @@ async function start(t: Test, limits: Partial<typeof httpLimits> = {}) {
     offersHttp2: () => true,
     isTrusted: () => false,
   }
-  const front = new Front(deps, { ...httpLimits, ...limits })
+  const front = new HttpFrontend(deps, { ...httpLimits, ...limits })
   const server = await bindTcp({ port: 0, protocol: 'tcp', address: '127.0.0.1' })
-  server.on('connection', (socket) => void front.accept(socket.on('error', ignore), 'http'))
+  server.on('connection', (socket) => void front.accept(socket.on('error', ignoreError), 'http'))
   const { port } = server.address() as AddressInfo
-  const session = connect(`http://127.0.0.1:${port}`).on('error', ignore)
+  const session = connect(`http://127.0.0.1:${port}`).on('error', ignoreError)
   t.teardown(() => {
     session.destroy()
     server.close()
   })
   const status = (fields: OutgoingHttpHeaders = {}) =>
-    once(session.request(fields).on('error', ignore).resume(), 'response').then(([head]) => head[':status'], String)
+    once(session.request(fields).on('error', ignoreError).resume(), 'response').then(([head]) => head[':status'], String)
   return { counters, served, session, status, port }
 }
 
@@ -53,7 +53,7 @@ t.test('a head past the limits is refused, and the connection goes on', async (t
 t.test('a client that resets stream after stream is dropped', async (t) => {
   const { session, status, counters, served } = await start(t, { resets: 5, resetsPerSecond: 0 })
   for (let round = 0; round < 100 && !session.destroyed; round++) {
-    const stream = session.request({ ':path': '/open' }).on('error', ignore)
+    const stream = session.request({ ':path': '/open' }).on('error', ignoreError)
     await status()
     stream.close(constants.NGHTTP2_CANCEL)
   }
@@ -66,7 +66,7 @@ t.test('a client that ignores the limit on streams is dropped', async (t) => {
   const frame = (type: number, flags: number, id: number, payload = Buffer.alloc(0)) =>
     Buffer.concat([Buffer.of(0, 0, payload.length, type, flags, 0, 0, id >> 8, id & 0xff), payload])
   const head = Buffer.from('\x82\x86\x04\x05/open\x01\x01a', 'latin1')
-  const socket = connectTcp(port, '127.0.0.1').on('error', ignore)
+  const socket = connectTcp(port, '127.0.0.1').on('error', ignoreError)
   socket.write(Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), frame(4, 0, 0)]))
   await once(socket, 'data')
   socket.write(Buffer.concat(Array.from({ length: 1_000 }, (_, index) => frame(1, 5, 2 * index + 1, head))))
@@ -78,7 +78,7 @@ t.test('a client that abandons large responses gets GOAWAY before its session is
   const { session } = await start(t)
   const goaway = once(session, 'goaway')
   for (let round = 0; round < 3; round++) {
-    const stream = session.request({ ':path': '/large' }).on('error', ignore)
+    const stream = session.request({ ':path': '/large' }).on('error', ignoreError)
     await once(stream, 'response')
     stream.close(constants.NGHTTP2_CANCEL)
   }

@@ -7,10 +7,10 @@ import { LocalAddresses } from '../../../lib/runtime/ingress/peer/local-addresse
 import { AddressBook } from '../../../lib/runtime/ingress/proxy/names/address-book.js'
 import { type NetworkView, resolveDnsName } from '../../../lib/runtime/ingress/proxy/names/resolve-name.js'
 import {
+  type BridgeRules,
   devicesIn,
   installScript,
   isInstalled,
-  type Rules,
   readRules,
   removeScript,
 } from '../../../lib/runtime/ingress/proxy/names/rules.js'
@@ -156,7 +156,7 @@ await t.test('a new proxy serves an address that the earlier proxy handed out bu
   const bridge = { network: 'back', device: 'br-1', subnet: { first: 10 * 2 ** 24, size: 1_024 } }
   const held = new AddressBook({ first: bridge.subnet.first + 512, size: 512 }).addressOf('shop_db') ?? ''
   const redirects = [{ match: { protocol: 'udp', address: '10.0.2.1', port: 53 }, toPort: 61_000 }] as const
-  let owners: Rules['owners'] = new Map()
+  let owners: BridgeRules['owners'] = new Map()
   const deps = { context: { catalog: new Catalog() }, direct: { portsOf: async () => [] } } as unknown as NetworkDeps
   const network = new VirtualNetwork(bridge, installScript(bridge, { owners, redirects }, ''), deps)
   network.redirects.set = async (_matches, input) => {

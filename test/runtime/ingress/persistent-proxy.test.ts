@@ -6,10 +6,10 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 import { openChannel } from '../../../lib/runtime/ingress/channel.js'
-import { Carrier, type Handle } from '../../../lib/runtime/ingress/handles.js'
-import { staysAlone } from '../../../lib/runtime/ingress/proxy/alone.js'
+import { HandleCarrier, type SocketHandle } from '../../../lib/runtime/ingress/handles.js'
 import { withAwayTasks } from '../../../lib/runtime/ingress/proxy/away-tasks.js'
-import { Sockets } from '../../../lib/runtime/ingress/proxy/sockets.js'
+import { staysAlone } from '../../../lib/runtime/ingress/proxy/orphaned.js'
+import { ListeningSockets } from '../../../lib/runtime/ingress/proxy/sockets.js'
 import { SocketDir } from '../../../lib/runtime/ingress/socket-dir.js'
 import { SocketPort } from '../../../lib/runtime/ingress/socket-port.js'
 
@@ -63,18 +63,18 @@ async function connected(t: Test) {
   const dir = SocketDir.make(path)
   const server = await dir.listen(dir.socketOf(7))
   t.same(dir.pids(), [7])
-  const near = Carrier.connect(dir.socketOf(7))
+  const near = HandleCarrier.connect(dir.socketOf(7))
   const [[accepted]] = await Promise.all([once(server, 'connection'), once(near.socket, 'connect')])
   server.close()
   t.teardown(() => near.socket.destroy())
-  return { dir, near, far: new SocketPort(Carrier.over(accepted)) }
+  return { dir, near, far: new SocketPort(HandleCarrier.over(accepted)) }
 }
 
 await t.test('listeners and connections pass over the control socket, between large messages', onLinux, async (t) => {
   const { dir, near, far } = await connected(t)
-  const [old, next] = [new Sockets(), new Sockets()]
+  const [old, next] = [new ListeningSockets(), new ListeningSockets()]
   const remote = {
-    inherit: (key: string, handle: Handle) => next.inherit(key, handle),
+    inherit: (key: string, handle: SocketHandle) => next.inherit(key, handle),
     size: (bytes: Uint8Array) => bytes.length,
     greet: (socket: Socket) => void socket.end('hello').resume(),
   }

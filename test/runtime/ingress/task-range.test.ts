@@ -7,8 +7,8 @@ import { deviceForm } from '../../../lib/runtime/ingress/proxy/names/firewall.js
 import { isolatedBridgesIn, isolationScript } from '../../../lib/runtime/ingress/proxy/names/isolation-rules.js'
 import { installScript } from '../../../lib/runtime/ingress/proxy/names/rules.js'
 import {
+  AddressShares,
   bridgeOfClient,
-  Shares,
   sharesNetwork,
   targetOfPublished,
   taskRangeOf,
@@ -38,7 +38,7 @@ t.test('the range of every node is a reserved /16 with a valid device', async (t
 })
 
 t.test('tenants leave addresses to each other and to default, until the pool ends', async (t) => {
-  const shares = new Shares([])
+  const shares = new AddressShares([])
   const takeAll = (namespace: string | undefined): number => {
     let count = 0
     while (shares.take(namespace) === undefined) count++
@@ -46,7 +46,7 @@ t.test('tenants leave addresses to each other and to default, until the pool end
   }
   t.same(['a', 'b', 'c', 'd', undefined].map(takeAll), [1_024, 1_024, 1_024, 0, 1_024])
   t.equal(shares.take(undefined), `all ${taskAddressesMax} addresses for tasks are in use`)
-  t.match(new Shares(Array(1_024).fill('a')).take('a'), 'namespace a has used its share')
+  t.match(new AddressShares(Array(1_024).fill('a')).take('a'), 'namespace a has used its share')
 })
 
 t.test('a container reaches only the tasks of its own networks', async (t) => {

@@ -4,7 +4,7 @@ import { Duplex } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
-import { frame, headerOf, payloadBytesMax } from '../../../lib/runtime/ingress/proxy/tunnel/frames.js'
+import { frameTypes, headerOf, payloadBytesMax } from '../../../lib/runtime/ingress/proxy/tunnel/frames.js'
 import { Tunnel, type TunnelUser } from '../../../lib/runtime/ingress/proxy/tunnel/tunnel.js'
 import { budgetBytes, initialWindowBytes, windowBytesMax } from '../../../lib/runtime/ingress/proxy/tunnel/window.js'
 
@@ -74,16 +74,16 @@ t.test('a refusal and the loss of the tunnel are errors, not ends', async (t) =>
 t.test('a malformed frame closes the tunnel and is counted', async (t) => {
   const framed = (type: number, payload: string): Buffer =>
     Buffer.concat([headerOf(type, 1, payload.length), Buffer.from(payload)])
-  const opening = framed(frame.open, JSON.stringify(requestFor('deaf')))
+  const opening = framed(frameTypes.open, JSON.stringify(requestFor('deaf')))
   const cases = {
-    oversized: [headerOf(frame.data, 1, 2 ** 31)],
-    'not JSON': [framed(frame.open, '{')],
-    'no port': [framed(frame.open, '{"task":"echo"}')],
+    oversized: [headerOf(frameTypes.data, 1, 2 ** 31)],
+    'not JSON': [framed(frameTypes.open, '{')],
+    'no port': [framed(frameTypes.open, '{"task":"echo"}')],
     'opened twice': [opening, opening],
-    'short credit': [opening, framed(frame.credit, '')],
+    'short credit': [opening, framed(frameTypes.credit, '')],
     'past the window': [
       opening,
-      ...Array<Buffer>(initialWindowBytes / payloadBytesMax + 1).fill(framed(frame.data, 'x'.repeat(payloadBytesMax))),
+      ...Array<Buffer>(initialWindowBytes / payloadBytesMax + 1).fill(framed(frameTypes.data, 'x'.repeat(payloadBytesMax))),
     ],
   }
   for (const [name, frames] of Object.entries(cases)) {

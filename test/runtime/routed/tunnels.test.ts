@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { readDump, silentMs, Tunnels, type WireGuardPeer } from '../../../lib/runtime/routed/tunnels.js'
+import { readDump, silentMs, type WireGuardPeer, WireGuardPeers } from '../../../lib/runtime/routed/tunnels.js'
 
 const peer = { node: 'h2', publicKey: 'K', port: 7471, blocks: ['10.1.0.32/27'], isReady: true }
 const keepalive = 'persistent-keepalive off peer K persistent-keepalive 25'
@@ -12,7 +12,7 @@ function stateOf(fields?: Partial<WireGuardPeer>) {
 
 t.test('a tunnel is silent if a ready node sends nothing', async (t) => {
   const after = (fields: Partial<WireGuardPeer>, isReady = true) => {
-    const tunnels = new Tunnels()
+    const tunnels = new WireGuardPeers()
     tunnels.sample([peer], stateOf({}), 0, [])
     tunnels.sample([{ ...peer, isReady }], stateOf(fields), silentMs, [])
     return [tunnels.isSilent(peer), tunnels.wasHeardSince(peer, 0), tunnels.wasHeardSince(peer, 1)]
@@ -21,13 +21,13 @@ t.test('a tunnel is silent if a ready node sends nothing', async (t) => {
   t.same(after({ receivedBytes: 132 }), [false, true, false])
   t.same(after({ receivedBytes: 248, hasHandshake: false }), [true, false, false], 'requests arrive, but replies are blocked')
   t.same(after({}, false), [false, false, false])
-  const restarted = new Tunnels()
+  const restarted = new WireGuardPeers()
   restarted.sample([peer], stateOf({}), 0, ['h2'])
   t.ok(restarted.isSilent(peer), 'a restart of the peer does not clear the problem')
 })
 
 t.test('a working session is left alone, and a silent one is started again', async (t) => {
-  const tunnels = new Tunnels()
+  const tunnels = new WireGuardPeers()
   const update = (atMs: number, fields?: Partial<WireGuardPeer>, peers = [peer]) => {
     tunnels.sample(peers, stateOf(fields), atMs, [])
     return tunnels.update(peers, stateOf(fields), () => 'h2:7471').join(' ')

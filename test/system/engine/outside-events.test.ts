@@ -7,7 +7,7 @@ import { buffer } from 'node:stream/consumers'
 import t from 'tap'
 import { connect, createPeer, dockerDriver } from '../../../lib/index.js'
 import { plainTask } from '../../../lib/lab/testing/plain-task.js'
-import { unusable } from '../../../lib/peer/directory/state-dir.js'
+import { unusableDirError } from '../../../lib/peer/directory/state-dir.js'
 import { decompressorFor } from '../../../lib/runtime/drivers/docker/images/layer-compression.js'
 import { PayloadFiles } from '../../../lib/runtime/drivers/docker/payload-files.js'
 import { TaskFiles } from '../../../lib/runtime/drivers/process/task-files.js'
@@ -60,7 +60,10 @@ t.test('on macOS, configs are below the home directory', async (t) => {
 
 t.test("the error for another user's directory names its owner", async (t) => {
   t.capture(process as { geteuid(): number }, 'geteuid', () => 1000)
-  t.match(unusable({ path: lab.dir() }, Object.assign(new Error('denied'), { code: 'EACCES' })).message, 'belongs to root')
+  t.match(
+    unusableDirError({ path: lab.dir() }, Object.assign(new Error('denied'), { code: 'EACCES' })).message,
+    'belongs to root',
+  )
 })
 
 t.test('a prepared container starts after a prune and a logout, and its terminal passes Ctrl-P Ctrl-Q on', async (t) => {

@@ -4,7 +4,13 @@ import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { busyPauseMs, type CallHead } from '../../../protocol/contract/call.js'
-import { type ControlCaller, type Params, type Result, traitsOf, type UnaryMethod } from '../../../protocol/contract/control.js'
+import {
+  type ControlCaller,
+  type MethodParams,
+  type MethodResult,
+  traitsOf,
+  type UnaryMethod,
+} from '../../../protocol/contract/control.js'
 
 /** More would add no throughput, and each turn of the event loop would take longer. A link takes 1,024 calls and streams. */
 const atOnceMax = 900
@@ -40,7 +46,7 @@ export class CallQueue implements ControlCaller {
     return this.#semaphore.isIdle
   }
 
-  call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+  call<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     if (!traitsOf(method).isQueued) return this.#caller.call(method, params, head)
     if (this.isIdle) this.#semaphore.atOnce = atOnceMin
     if (this.#semaphore.hasCapacity) return this.#semaphore.pass(() => this.#caller.call(method, params, head))
@@ -49,7 +55,7 @@ export class CallQueue implements ControlCaller {
   }
 
   /** A call waits for half of its deadline at most. With less time left, its outcome would often be unknown. */
-  #callLater<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+  #callLater<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     const [clock, { deadlineMs, signal }] = [this.#clock, head]
     const endMs = clock.now() + deadlineMs
     return new Promise((resolve, reject) => {

@@ -13,14 +13,14 @@ import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import { busyPauseMs } from '../../../protocol/contract/call.js'
 import {
   type ControlCaller,
-  type Params,
-  type Result,
+  type MethodParams,
+  type MethodResult,
   type StreamMethod,
   traitsOf,
   type UnaryMethod,
   unknownOutcome,
 } from '../../../protocol/contract/control.js'
-import type { Cursor } from '../../../protocol/contract/define.js'
+import type { StreamCursor } from '../../../protocol/contract/define.js'
 import { callEnvelope, channelOf, isFoundInEveryRelease, streamEnvelope } from '../../../protocol/contract/envelope.js'
 import { WriteOrder } from './write-order.js'
 
@@ -79,14 +79,14 @@ export class LinkCaller implements ControlCaller {
     return this.#deps.stopping
   }
 
-  async call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+  async call<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     const { clock, random, stopping, choice } = this.#deps
     const beginMs = clock.now()
     const endMs = beginMs + head.deadlineMs
     const writes = traitsOf(method).effect === 'write'
     let lost: unknown
     let link: Link | undefined
-    const attempt = async (): Promise<Result<M>> => {
+    const attempt = async (): Promise<MethodResult<M>> => {
       link = undefined
       // An abort also ends each pause at once, so further attempts would block the event loop until the deadline.
       if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${method} was aborted by its caller`, { what: method })
@@ -98,7 +98,7 @@ export class LinkCaller implements ControlCaller {
       const o = { deadlineMs: leftMs + 500, ...(head.signal && { signal: head.signal }) }
       const chosen = link
       const sendRequest = (): Promise<unknown> => this.#sendRequest(chosen, method, envelope, o)
-      return (await (writes ? this.#order.send(sendRequest) : sendRequest())) as Result<M>
+      return (await (writes ? this.#order.send(sendRequest) : sendRequest())) as MethodResult<M>
     }
     return await retry(attempt, async (error, retries) => {
       const misleading = this.#isMisled(error) ? link : undefined
@@ -185,10 +185,10 @@ export class LinkCaller implements ControlCaller {
 
   async *stream<M extends StreamMethod>(
     method: M,
-    params: Params<M>,
+    params: MethodParams<M>,
     signal: AbortSignal | undefined,
     head: StreamHead = {},
-  ): AsyncGenerator<Result<M>> {
+  ): AsyncGenerator<MethodResult<M>> {
     const cursor = traitsOf(method).cursor?.(params)
     const goesOn = cursor !== undefined
     for (let attempt = 0; ; attempt++) {
@@ -200,7 +200,7 @@ export class LinkCaller implements ControlCaller {
         const envelope = streamEnvelope(cursor?.request() ?? params, head, 'direct')
         for await (const item of this.#read(link, method, envelope, signal, cursor)) {
           attempt = 0
-          if (cursor?.isNew(item) ?? true) yield item as Result<M>
+          if (cursor?.isNew(item) ?? true) yield item as MethodResult<M>
         }
         return
       } catch (error) {
@@ -222,7 +222,7 @@ export class LinkCaller implements ControlCaller {
     method: StreamMethod,
     envelope: object,
     signal: AbortSignal | undefined,
-    cursor: Pick<Cursor<unknown, unknown>, 'isExact'> | undefined,
+    cursor: Pick<StreamCursor<unknown, unknown>, 'isExact'> | undefined,
   ): AsyncGenerator<unknown> {
     if (cursor === undefined && !('isReopened' in traitsOf(method)))
       return yield* link.stream(wireNameOf(method), envelope, { ...(signal && { signal }) })

@@ -6,8 +6,8 @@ import { gatheredPutBytesMax, gatheredPutsMax } from '../../../protocol/contract
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import {
   type ControlCaller,
-  type Params,
-  type Result,
+  type MethodParams,
+  type MethodResult,
   type StreamMethod,
   traitsOf,
   type UnaryMethod,
@@ -21,7 +21,7 @@ const underWayMax = 4 * gatheredPutsMax
 const pollEveryMs = 60_000
 
 /** The request id, the key and the value. */
-type GatheredPut = Params<'kv.puts'>['puts'][number]
+type GatheredPut = MethodParams<'kv.puts'>['puts'][number]
 
 /** What the puts of one group have in common. */
 type SharedHead = Pick<CallHead, 'deadlineMs' | 'namespace'>
@@ -55,28 +55,28 @@ export class PutBatcher implements ControlCaller {
     if (caller.stopping !== undefined) this.stopping = caller.stopping
   }
 
-  call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+  call<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     const traits = traitsOf(method)
-    const put = traits.effect === 'write' && traits.isPut ? plainPut(params as Params<'kv.put'>, head) : undefined
+    const put = traits.effect === 'write' && traits.isPut ? plainPut(params as MethodParams<'kv.put'>, head) : undefined
     if (put !== undefined && this.#group?.head.deadlineMs === head.deadlineMs && this.#group.head.namespace === head.namespace) {
-      if (this.#mayGather) return this.#add(put) as Promise<Result<M>>
+      if (this.#mayGather) return this.#add(put) as Promise<MethodResult<M>>
       this.#requestIfDue(head)
     }
     this.#flush()
     if (put !== undefined) {
       this.#group = { head, puts: [] }
       this.#flushSoon()
-      if (this.#mayGather) return this.#add(put) as Promise<Result<M>>
+      if (this.#mayGather) return this.#add(put) as Promise<MethodResult<M>>
     }
-    return put === undefined ? this.#caller.call(method, params, head) : (this.#sendAlone(put, head) as Promise<Result<M>>)
+    return put === undefined ? this.#caller.call(method, params, head) : (this.#sendAlone(put, head) as Promise<MethodResult<M>>)
   }
 
   stream<M extends StreamMethod>(
     method: M,
-    params: Params<M>,
+    params: MethodParams<M>,
     signal: AbortSignal | undefined,
     head?: StreamHead,
-  ): AsyncIterable<Result<M>> {
+  ): AsyncIterable<MethodResult<M>> {
     this.#flush()
     return this.#caller.stream(method, params, signal, head)
   }
@@ -158,7 +158,7 @@ export class PutBatcher implements ControlCaller {
 }
 
 /** Undefined for a put that is large, has a condition, or can be aborted. */
-function plainPut({ key, value, ifVersion }: Params<'kv.put'>, head: CallHead): GatheredPut | undefined {
+function plainPut({ key, value, ifVersion }: MethodParams<'kv.put'>, head: CallHead): GatheredPut | undefined {
   const isPlain = ifVersion === undefined && head.signal === undefined && head.by === undefined
   return isPlain && key.length + value.length <= gatheredPutBytesMax ? [head.requestId, key, value] : undefined
 }

@@ -6,7 +6,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { waitsForData } from '../../../model/data/volume.js'
 import { isFailing } from '../../../model/spec/health.js'
-import { instantReports, type Reports } from '../../../model/tasks/reports.js'
+import { instantReports, type NodeReports } from '../../../model/tasks/reports.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import { allNamespaces, qualifiedName } from '../../../model/tenants/namespace.js'
@@ -62,7 +62,7 @@ interface PollResult {
   readonly leaderMs: number | undefined
   /** The trial period of the service's tasks. */
   readonly monitorMs?: number
-  readonly reports?: Reports
+  readonly reports?: NodeReports
   /** Set if the goal cannot be reached, for example because the service used up its restart attempts. */
   readonly failure: SkeinError | undefined
   /** Builds the timeout error, which explains why the goal is not reached. */

@@ -4,10 +4,10 @@ import { SkeinError } from '../../../base/errors.js'
 import { testMonitorMs } from '../../../base/test-settings.js'
 import { waitsForData } from '../../../model/data/volume.js'
 import { isFailing } from '../../../model/spec/health.js'
-import { awaitsReport, gapOf, isOpen, type Reports, unobservedText } from '../../../model/tasks/reports.js'
+import { awaitsReport, gapOf, isOpen, type NodeReports, unobservedText } from '../../../model/tasks/reports.js'
 import { defaultMonitorMs } from '../../../model/tasks/rollout.js'
 import { isPeriodic, lastSuccessIn } from '../../../model/tasks/short-runs.js'
-import { isTerminal, rank } from '../../../model/tasks/task.js'
+import { isTerminal, taskStateRank } from '../../../model/tasks/task.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
@@ -91,7 +91,7 @@ export function trialLeftMs(
  */
 export function awaitsReports(
   { onTrial }: Pick<ProgressCheck, 'onTrial'>,
-  reports: Reports,
+  reports: NodeReports,
   monitorMs: number,
   excusedMs: number,
 ): boolean {
@@ -105,7 +105,7 @@ export function awaitsReports(
 /** Names the first task whose trial waits until its node can observe it. */
 export function unobservedReason(
   { onTrial }: Pick<ProgressCheck, 'onTrial'>,
-  reports: Reports,
+  reports: NodeReports,
   monitorMs: number,
 ): string | undefined {
   for (const task of onTrial) {
@@ -174,7 +174,7 @@ function newestBySlot(tasks: readonly Task[]): readonly Task[] {
 
 /** A task that crashes is replaced at once, so its slot would never show the crash. @param failed By slot and generation. */
 function failureBefore({ slot, generation, specVersion, observed }: Task, failed: ReadonlyMap<string, Task>) {
-  const before = rank(observed) < rank('running') ? failed.get(`${slot}.${generation - 1}`) : undefined
+  const before = taskStateRank(observed) < taskStateRank('running') ? failed.get(`${slot}.${generation - 1}`) : undefined
   return before?.specVersion === specVersion && { failure: before.why }
 }
 
@@ -191,7 +191,7 @@ function awaitsNextRun({ spec }: Service, task: Task, tasks: readonly Task[]): b
 }
 
 function shouldRun({ desired }: Task): boolean {
-  return rank(desired) <= rank('running')
+  return taskStateRank(desired) <= taskStateRank('running')
 }
 
 /** Lists the tasks that have not ended yet. Unassigned tasks have no process and are skipped. */
@@ -241,5 +241,5 @@ function isRetrying(task: Task, failed: Task | undefined): boolean {
 function waitingText(task: Task): string {
   const { name, observed, why } = task
   if (hasReason(task, 'preparing', 'starting')) return `${name} is still ${why}`
-  return rank(observed) < rank('running') ? `${name} has not started: ${why}` : `${name} is ${observed}: ${why}`
+  return taskStateRank(observed) < taskStateRank('running') ? `${name} has not started: ${why}` : `${name} is ${observed}: ${why}`
 }

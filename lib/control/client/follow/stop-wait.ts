@@ -1,7 +1,7 @@
 /** Evaluates the goal `stopped`, and the goal `converged` of a stopped service. Pure. */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
-import { isTerminal, rank } from '../../../model/tasks/task.js'
+import { isTerminal, taskStateRank } from '../../../model/tasks/task.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { type ProgressCheck, progressOfEnds } from './progress.js'
@@ -12,7 +12,9 @@ export function evaluateStopGoal(
 ): { readonly checked: ProgressCheck; readonly failure: SkeinError | undefined } {
   const ends = progressOfEnds(tasks)
   // The leader tells the tasks to stop a moment after the write. Until then a pending task may still get a node.
-  const isStopRequested = tasks.every(({ desired, observed }) => rank(desired) > rank('running') || isTerminal(observed))
+  const isStopRequested = tasks.every(
+    ({ desired, observed }) => taskStateRank(desired) > taskStateRank('running') || isTerminal(observed),
+  )
   const checked = { ...ends, isReached: ends.isReached && isStopRequested }
   if (stopped === undefined) {
     const message = `service ${name} was started again meanwhile`

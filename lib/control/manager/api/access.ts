@@ -1,13 +1,19 @@
 /** The RPC methods for access keys. */
 
 import { SkeinError } from '../../../base/errors.js'
-import { checkKeyName, hourOf, idOfKey, type KeyAnchor, type AccessKey as KeyRecord } from '../../../model/tenants/access-key.js'
+import {
+  checkKeyName,
+  hourOf,
+  idOfKey,
+  type KeyAnchor,
+  type AccessKeyRecord as KeyRecord,
+} from '../../../model/tenants/access-key.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { AccessKey, accessMethods } from '../../../protocol/contract/access.js'
 import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
 import { digestOf, issuingRoot, makeAnchor } from '../../../protocol/security/index.js'
 import { keysCreatedBy } from '../../../protocol/store/resources/access-key/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { ControlDeps } from './deps.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
@@ -80,7 +86,7 @@ export function accessHandlers(deps: ControlDeps, { submit, once }: CommandWrite
   }
 }
 
-function keysFor(view: View, context: CallContext): KeyRecord[] {
+function keysFor(view: StoreView, context: CallContext): KeyRecord[] {
   if (context.isClusterWide) return [...view.accessKeys()]
   const keys = [...view.accessKeysIn(context.namespace)]
   return confinedNamespaceOf(context.principal) === undefined ? keys : keys.filter(({ reachesAll }) => !reachesAll)

@@ -4,14 +4,14 @@ import type { StoredAudit } from '../../../model/tenants/audit.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { AuditEntry, auditMethods } from '../../../protocol/contract/insight/audit.js'
 import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { Handlers } from './handlers.js'
 import type { CommandWriter } from './writer.js'
 
 /** Entries in one response: a few hundred KiB. */
 const pageEntries = 1_000
 
-export function auditHandlers(view: () => View, { submit }: CommandWriter): Handlers<keyof typeof auditMethods> {
+export function auditHandlers(view: () => StoreView, { submit }: CommandWriter): Handlers<keyof typeof auditMethods> {
   return {
     'audit.list': async ({ after, sinceMs }, { principal, namespace, isClusterWide }) => {
       const isTenant = confinedNamespaceOf(principal) !== undefined

@@ -10,8 +10,8 @@ import { busyPauseMs } from '../../../protocol/contract/call.js'
 import type { AnyMethod } from '../../../protocol/contract/control.js'
 import {
   type ControlCaller,
-  type Params,
-  type Result,
+  type MethodParams,
+  type MethodResult,
   type StreamMethod,
   traitsOf,
   type UnaryMethod,
@@ -59,7 +59,7 @@ export class ControlServer implements ControlCaller {
     this.audit = new Auditor({ clock: deps.clock, logger: deps.logger, control: this, view: () => deps.store.view() })
   }
 
-  async call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+  async call<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     const { stale } = traitsOf(method)
     const wantsOwn = stale === 'ifAsked' && 'stale' in params && params.stale && !this.#deps.isStopped()
     if (stale === 'always' || wantsOwn) return await this.#handle(method, params, head)
@@ -76,7 +76,7 @@ export class ControlServer implements ControlCaller {
   }
 
   /** Retries across leader changes, until the deadline or until there has been no leader for `leaderWaitMs`. */
-  #callLeader<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+  #callLeader<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     const { clock, leaderWaitMs } = this.#deps
     const endMs = clock.now() + head.deadlineMs
     let giveUpMs = Math.min(endMs, clock.now() + leaderWaitMs)
@@ -113,7 +113,7 @@ export class ControlServer implements ControlCaller {
     })
   }
 
-  #route<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+  #route<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     if (this.#deps.leading()) return this.carryOut(method, params, head)
     const leader = this.#deps.leaderNode()
     if (leader === undefined || leader === this.#deps.node) throw noLeader
@@ -134,7 +134,12 @@ export class ControlServer implements ControlCaller {
    * with the same request id.
    * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the leader's errors
    */
-  async #forwardCall<M extends UnaryMethod>(leader: string, method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+  async #forwardCall<M extends UnaryMethod>(
+    leader: string,
+    method: M,
+    params: MethodParams<M>,
+    head: CallHead,
+  ): Promise<MethodResult<M>> {
     const { clock, forward, leaderNode } = this.#deps
     const deposed = this.#cancellers.lend(head.signal)
     const cancel = clock.every(retryMs, () => {
@@ -155,9 +160,9 @@ export class ControlServer implements ControlCaller {
   /** Executes a method on this manager, which must be the leader. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   async carryOut<M extends UnaryMethod>(
     method: M,
-    params: Params<M>,
+    params: MethodParams<M>,
     head: CallHead & Pick<CallContext, 'amend'>,
-  ): Promise<Result<M>> {
+  ): Promise<MethodResult<M>> {
     if (traitsOf(method).stale === 'always') return await this.#handle(method, params, head)
     if (!this.#deps.leading()) {
       const leader = this.#deps.leaderNode()
@@ -171,8 +176,8 @@ export class ControlServer implements ControlCaller {
     return await this.#handle(method, params, head)
   }
 
-  #handle<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
-    const unredacted = this.#handlers[method] as (params: Params<M>, context: CallContext) => Promise<Result<M>>
+  #handle<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
+    const unredacted = this.#handlers[method] as (params: MethodParams<M>, context: CallContext) => Promise<MethodResult<M>>
     const principal = head.principal ?? { role: 'manager', node: head.by }
     const redact = this.#admit(method, principal)
     const handler: typeof unredacted = redact === undefined ? unredacted : (...call) => unredacted(...call).then(redact)
@@ -196,7 +201,7 @@ export class ControlServer implements ControlCaller {
    * Checks an access key again where the handler runs, because a follower may not know of a revocation yet.
    * @returns What the key's responses must pass through. @throws {SkeinError} ERR_SKEIN_BAD_ACCESS_KEY
    */
-  #admit<M extends AnyMethod>(method: M, principal: Principal): ((response: Result<M>) => Result<M>) | undefined {
+  #admit<M extends AnyMethod>(method: M, principal: Principal): ((response: MethodResult<M>) => MethodResult<M>) | undefined {
     if (principal.key === undefined) return undefined
     const { store, clock } = this.#deps
     const rejection = rejectionOfKey(store.view(), principal.key.id, clock.wallMs())
@@ -234,10 +239,10 @@ export class ControlServer implements ControlCaller {
 
   stream<M extends StreamMethod>(
     method: M,
-    params: Params<M>,
+    params: MethodParams<M>,
     signal: AbortSignal | undefined,
     head: StreamHead = {},
-  ): AsyncIterable<Result<M>> {
+  ): AsyncIterable<MethodResult<M>> {
     const { leading, leaderNode, node } = this.#deps
     const leader = traitsOf(method).servedBy === 'leader' && !leading() ? leaderNode() : undefined
     if (leader === undefined || leader === node) return this.carryOutStream(method, params, signal, head)
@@ -247,10 +252,10 @@ export class ControlServer implements ControlCaller {
   /** Like `stream`, for remote callers. A stream that another manager could continue ends after a few elections without a leader. */
   streamWhileLed<M extends StreamMethod>(
     method: M,
-    params: Params<M>,
+    params: MethodParams<M>,
     signal: AbortSignal | undefined,
     head: StreamHead = {},
-  ): AsyncIterable<Result<M>> {
+  ): AsyncIterable<MethodResult<M>> {
     const { servedBy, cursor } = traitsOf(method)
     if (servedBy === 'leader' || cursor === undefined) return this.stream(method, params, signal, head)
     return whileLed(this.#absence, signal, (led) => this.carryOutStream(method, params, led, head))
@@ -258,11 +263,11 @@ export class ControlServer implements ControlCaller {
 
   async *carryOutStream<M extends StreamMethod>(
     method: M,
-    params: Params<M>,
+    params: MethodParams<M>,
     signal: AbortSignal | undefined,
     head: StreamHead = {},
-  ): AsyncIterable<Result<M>> {
-    const handler = this.#handlers[method] as (params: Params<M>, context: StreamContext) => AsyncIterable<Result<M>>
+  ): AsyncIterable<MethodResult<M>> {
+    const handler = this.#handlers[method] as (params: MethodParams<M>, context: StreamContext) => AsyncIterable<MethodResult<M>>
     const { principal = { role: 'manager' } } = head
     const visibility = visibilityOf(principal, head.namespace, method)
     const { namespace } = visibility
@@ -290,10 +295,10 @@ export class ControlServer implements ControlCaller {
   }
 
   /** Responds from this manager's own tables and marks the response as stale. */
-  async #stale<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+  async #stale<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     // The wait for a leader may have used up the caller's deadline.
     const response = await this.#handle(method, params, { ...head, deadlineMs: this.#deps.leaderWaitMs })
-    return { ...(response as object), stale: true } as Result<M>
+    return { ...(response as object), stale: true } as MethodResult<M>
   }
 }
 

@@ -4,18 +4,18 @@ import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/logger.js'
 import type { RequestIdentity } from '../../../model/command.js'
 import type { Node as NodeRecord, NodeRole } from '../../../model/nodes/node.js'
-import type { Reports } from '../../../model/tasks/reports.js'
+import type { NodeReports } from '../../../model/tasks/reports.js'
 import type { Task as TaskRecord } from '../../../model/tasks/task.js'
 import type { CatalogService } from '../../../model/traffic/catalog.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
-import type { Params, Result, StreamMethod, UnaryMethod } from '../../../protocol/contract/control.js'
+import type { MethodParams, MethodResult, StreamMethod, UnaryMethod } from '../../../protocol/contract/control.js'
 import type { NodeLine } from '../../../protocol/contract/insight/logs.js'
 import type { Endpoint } from '../../../protocol/contract/networks.js'
 import type { TaskCaller } from '../../../protocol/contract/peers/task-access.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import type { Why } from '../../../protocol/contract/tasks.js'
-import type { Sealed } from '../../../protocol/store/backup-rule.js'
+import type { SealedRecord } from '../../../protocol/store/backup-rule.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { QueuePosition } from '../../../scheduler/index.js'
 import type { DialSurvey } from '../dials/survey.js'
@@ -50,14 +50,14 @@ export interface ControlDeps extends LiveClusterState {
   /** Resolves when the tables include every write committed before the call. @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_NOT_LEADER */
   linearizable(deadlineMs: number): Promise<void>
   /** Sends a call to another manager's control server. */
-  forward<M extends UnaryMethod>(node: string, method: M, params: Params<M>, head: CallHead): Promise<Result<M>>
+  forward<M extends UnaryMethod>(node: string, method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>>
   forwardStream<M extends StreamMethod>(
     node: string,
     method: M,
-    params: Params<M>,
+    params: MethodParams<M>,
     signal: AbortSignal | undefined,
     head: StreamHead,
-  ): AsyncIterable<Result<M>>
+  ): AsyncIterable<MethodResult<M>>
   invite(role: NodeRole): string
   /** This manager's own address comes first. */
   managerAddresses(): readonly string[]
@@ -67,7 +67,7 @@ export interface ControlDeps extends LiveClusterState {
   /** Encrypts a secret's value so that only managers can read it. */
   sealSecret(id: string, data: Uint8Array): Uint8Array
   /** Decrypts a secret. @throws {SkeinError} ERR_SKEIN_CORRUPT */
-  openSecret(secret: Sealed): Uint8Array
+  openSecret(secret: SealedRecord): Uint8Array
   /** Throws when removing this manager would risk the quorum. */
   checkRemovable(node: NodeRecord): void
   /** Throws when demoting this manager would risk the quorum. */
@@ -78,11 +78,11 @@ export interface ControlDeps extends LiveClusterState {
   /** Why a runnable task has not been started yet. Only the leader knows. */
   waitsFor(task: TaskRecord): string | undefined
   /** What the nodes have observed of their tasks. Only the leader knows. */
-  reports(): Reports | undefined
+  reports(): NodeReports | undefined
   /** A service, by id, as the proxies are told of it. Only the leader knows. */
   catalogEntry(service: string): CatalogService | undefined
   /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
   readonly callTask?: TaskCaller | undefined
-  agentLogs(node: string, task: string, request: Params<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
+  agentLogs(node: string, task: string, request: MethodParams<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
 }

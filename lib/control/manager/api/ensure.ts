@@ -7,10 +7,10 @@ import { ignoredSpecWarnings, planEnsure } from '../../../model/spec/ensure.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../../model/spec/service.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
-import type { Params } from '../../../protocol/contract/control.js'
+import type { MethodParams } from '../../../protocol/contract/control.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Op } from '../../../protocol/store/command.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { ControlDeps } from './deps.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { presentService, withWarnings } from './present/present.js'
@@ -26,7 +26,7 @@ export function ensureHandler(
   submit: CommandWriter['submit'],
   writesOver: ServiceWrites,
 ): Handlers<'services.ensure'> {
-  const attempt = async ({ spec, restrictedTo }: Params<'services.ensure'>, context: CallContext): Promise<Service> => {
+  const attempt = async ({ spec, restrictedTo }: MethodParams<'services.ensure'>, context: CallContext): Promise<Service> => {
     await deps.linearizable(context.deadlineMs)
     const view = deps.store.view()
     const service = view.serviceByName(spec.name, context.namespace)
@@ -59,7 +59,7 @@ export function ensureHandler(
   }
 }
 
-function earlierSpecs(view: View, { id, previous, kept = [] }: ServiceRecord): readonly ServiceSpec[] {
+function earlierSpecs(view: StoreView, { id, previous, kept = [] }: ServiceRecord): readonly ServiceSpec[] {
   return [...kept.map(({ specVersion }) => view.spec(id, specVersion)?.source), previous].filter((spec) => spec !== undefined)
 }
 

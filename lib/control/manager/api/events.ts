@@ -3,13 +3,13 @@
 import type { EventKind, StoredEvent } from '../../../model/event.js'
 import type { ClusterEvent, eventMethods } from '../../../protocol/contract/insight/events.js'
 import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { Handlers } from './handlers.js'
 
 /** A worker's key may not list these objects, so it must not learn their names from events. */
 const operatorsKinds = new Set<EventKind>(['secret', 'config'])
 
-export function eventHandlers(view: () => View): Handlers<keyof typeof eventMethods> {
+export function eventHandlers(view: () => StoreView): Handlers<keyof typeof eventMethods> {
   return {
     'events.list': async ({ after, sinceMs, restrictedTo }, context) => {
       const { events } = view()

@@ -7,8 +7,8 @@ import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import {
   type AnyMethod,
   type ControlCaller,
-  type Params,
-  type Result,
+  type MethodParams,
+  type MethodResult,
   type StreamMethod,
   traitsOf,
   type UnaryMethod,
@@ -45,7 +45,7 @@ export class ApiGate {
     method: M,
     input: unknown,
     requested: CallHead & { readonly principal: Principal },
-  ): Promise<Result<M>> {
+  ): Promise<MethodResult<M>> {
     try {
       let params = admit(method, input, requested.principal)
       let head = placed(method, requested)
@@ -54,7 +54,7 @@ export class ApiGate {
       const admitted = server() && laneOf(wireNameOf(method)) === 'other' ? admission.enter(head.deadlineMs / 2) : undefined
       if (admitted !== undefined) {
         // A caller in this process may reuse its buffers as soon as the call returns.
-        if (origin === 'process') params = decode(encode(params), Number.POSITIVE_INFINITY) as Params<M>
+        if (origin === 'process') params = decode(encode(params), Number.POSITIVE_INFINITY) as MethodParams<M>
         head = { ...head, deadlineMs: Math.ceil(head.deadlineMs - (await admitted)) }
       }
       if (origin === 'process') return await own.call(method, params, head)
@@ -74,7 +74,7 @@ export class ApiGate {
     input: unknown,
     signal: AbortSignal | undefined,
     head: StreamHead & { readonly principal: Principal },
-  ): AsyncGenerator<Result<M>> {
+  ): AsyncGenerator<MethodResult<M>> {
     try {
       const request = [method, admit(method, input, head.principal), signal, placed(method, head)] as const
       const { server, relay, own } = this.#deps
@@ -110,7 +110,7 @@ export class ApiGate {
 }
 
 /** Returns the parameters with which the principal may call the method. Pure. */
-function admit<M extends AnyMethod>(methodName: M, input: unknown, principal: Principal): Params<M> {
+function admit<M extends AnyMethod>(methodName: M, input: unknown, principal: Principal): MethodParams<M> {
   const wireName = wireNameOf(methodName)
   // The role comes first, so that a caller without access learns nothing from the validation.
   const scope = authorizeKey(principal, methodName) ?? authorize(principal.role, wireName)

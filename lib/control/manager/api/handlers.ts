@@ -3,7 +3,7 @@
 import type { DeployFence, StackWrite } from '../../../model/stacks/release.js'
 import type { AuditFacts } from '../../../model/tenants/audit.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
-import type { AnyMethod, Params, Result, StreamMethod } from '../../../protocol/contract/control.js'
+import type { AnyMethod, MethodParams, MethodResult, StreamMethod } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
 
@@ -33,6 +33,6 @@ export interface StreamContext extends Visibility {
 
 export type Handlers<Methods extends AnyMethod> = {
   readonly [M in Methods]: M extends StreamMethod
-    ? (params: Params<M>, context: StreamContext) => AsyncIterable<Result<M>>
-    : (params: Params<M>, context: CallContext) => Promise<Result<M>>
+    ? (params: MethodParams<M>, context: StreamContext) => AsyncIterable<MethodResult<M>>
+    : (params: MethodParams<M>, context: CallContext) => Promise<MethodResult<M>>
 }

@@ -7,22 +7,22 @@ import { checkEngineNetwork } from '../../../model/traffic/network.js'
 import type { CheckedChange, ClosedSetting } from '../../../protocol/contract/namespaces.js'
 import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
 import { grantViolations } from '../../../protocol/store/resources/namespace/grants.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { CallContext } from './handlers.js'
 import { rejectEndState } from './present/end-state.js'
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
-export function rejectClosedSpec(view: View, namespace: string, spec: ServiceSpec): void {
+export function rejectClosedSpec(view: StoreView, namespace: string, spec: ServiceSpec): void {
   isolation.rejectViolations(namespace, `service ${spec.name}`, violationsOf(view, namespace, spec))
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
-export function rejectClosedBuild(view: View, namespace: string, settings: { readonly image: string }): void {
+export function rejectClosedBuild(view: StoreView, namespace: string, settings: { readonly image: string }): void {
   const tenant = view.namespace(namespace)
   if (tenant) isolation.rejectViolations(namespace, `build of ${settings.image}`, isolation.buildViolations(tenant, settings))
 }
 
-function violationsOf(view: View, namespace: string, input: unknown): readonly isolation.PolicyViolation[] {
+function violationsOf(view: StoreView, namespace: string, input: unknown): readonly isolation.PolicyViolation[] {
   const tenant = view.namespace(namespace)
   if (tenant === undefined) return []
   const { spec, resolved } = resolveServiceSpec(input)
@@ -31,7 +31,11 @@ function violationsOf(view: View, namespace: string, input: unknown): readonly i
 }
 
 /** `namespaces.check`. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_OVER_QUOTA */
-export function checkChange(view: View, { namespace, principal }: CallContext, change: CheckedChange): readonly ClosedSetting[] {
+export function checkChange(
+  view: StoreView,
+  { namespace, principal }: CallContext,
+  change: CheckedChange,
+): readonly ClosedSetting[] {
   const tenant = view.namespace(namespace)
   const { services = [], networks = [], builds = [] } = change
   const of = (kind: ClosedSetting['kind'], name: string, violations: readonly isolation.PolicyViolation[]) =>

@@ -10,9 +10,9 @@ import { formatSubnet } from '../../../model/traffic/subnet.js'
 import type { Network, networkMethods } from '../../../protocol/contract/networks.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNetwork } from '../../../protocol/store/index.js'
+import { namespaceView } from '../../../protocol/store/namespace-view.js'
 import { rejectTakenName } from '../../../protocol/store/resources/network/ops.js'
-import type { View } from '../../../protocol/store/view.js'
-import { within } from '../../../protocol/store/within.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { ControlDeps } from './deps.js'
 import { byName, matchesListFilter } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
@@ -24,9 +24,9 @@ import type { CommandWriter } from './writer.js'
 type NetworkMethod = keyof typeof networkMethods
 
 export function networkHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<NetworkMethod> {
-  const view = (): View => deps.store.view()
+  const view = (): StoreView => deps.store.view()
   const present = (ref: string, visibility: Visibility): Network => {
-    const network = findNetwork(within(view(), visibility), ref)
+    const network = findNetwork(namespaceView(view(), visibility), ref)
     const routed = view().routedNetwork(network.id)
     return { ...presentNetwork(view(), network), ...(routed && { routing: presentRouting(view(), routed) }) }
   }
@@ -68,11 +68,15 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: CommandWrit
     },
     'networks.get': async ({ ref }, context) => present(ref, context),
     'networks.list': async ({ filter }, context) => {
-      const found = [...within(view(), context).networks()].filter((network) => matchesListFilter(network, filter)).sort(byName)
+      const found = [...namespaceView(view(), context).networks()]
+        .filter((network) => matchesListFilter(network, filter))
+        .sort(byName)
       return { items: found.map((network) => presentNetwork(view(), network)), version: view().version, stale: false }
     },
     'networks.remove': async ({ ref }, context) =>
-      await once(context, () => submit([{ op: 'network.remove', id: findNetwork(within(view(), context), ref).id }], context)),
+      await once(context, () =>
+        submit([{ op: 'network.remove', id: findNetwork(namespaceView(view(), context), ref).id }], context),
+      ),
   }
 }
 

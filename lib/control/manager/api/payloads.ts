@@ -10,11 +10,11 @@ import type { Secret as SecretRecord } from '../../../model/data/secret.js'
 import { checkLabels } from '../../../model/nodes/check-node.js'
 import { checkedNote } from '../../../model/object-note.js'
 import { inNamespace, type Visibility } from '../../../model/tenants/namespace.js'
-import type { Params } from '../../../protocol/contract/control.js'
+import type { MethodParams } from '../../../protocol/contract/control.js'
 import type { Config, ConfigWithData, payloadMethods, Secret } from '../../../protocol/contract/data/payloads.js'
 import type { Filter } from '../../../protocol/contract/objects.js'
 import { findConfig, findSecret } from '../../../protocol/store/index.js'
-import { within } from '../../../protocol/store/within.js'
+import { namespaceView } from '../../../protocol/store/namespace-view.js'
 import type { ControlDeps } from './deps.js'
 import { byName, matchesListFilter } from './filter.js'
 import type { Handlers } from './handlers.js'
@@ -27,8 +27,8 @@ type PayloadMethod = keyof typeof payloadMethods
 export function payloadHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<PayloadMethod> {
   const { store, sealSecret: seal, openSecret: open } = deps
   const view = () => store.view()
-  const secretOf = (ref: string, visibility: Visibility): SecretRecord => findSecret(within(view(), visibility), ref)
-  const configOf = (ref: string, visibility: Visibility): ConfigRecord => findConfig(within(view(), visibility), ref)
+  const secretOf = (ref: string, visibility: Visibility): SecretRecord => findSecret(namespaceView(view(), visibility), ref)
+  const configOf = (ref: string, visibility: Visibility): ConfigRecord => findConfig(namespaceView(view(), visibility), ref)
   const list = <Row extends SecretRecord | ConfigRecord, Item>(
     rows: Iterable<Row>,
     filter: Filter,
@@ -49,7 +49,7 @@ export function payloadHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       const value = open(secretOf(ref, context))
       return value.length === data.length && timingSafeEqual(value, data)
     },
-    'secrets.list': async ({ filter }, context) => list(within(view(), context).secrets(), filter, presentSecret),
+    'secrets.list': async ({ filter }, context) => list(namespaceView(view(), context).secrets(), filter, presentSecret),
     'secrets.update': async ({ ref, labels }, context) => {
       const { id } = secretOf(ref, context)
       await submit([{ op: 'secret.update', id, labels }], context)
@@ -63,7 +63,7 @@ export function payloadHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       return presentConfig(configOf(id, context))
     },
     'configs.get': async ({ ref }, context) => presentWithData(configOf(ref, context)),
-    'configs.list': async ({ filter }, context) => list(within(view(), context).configs(), filter, presentConfig),
+    'configs.list': async ({ filter }, context) => list(namespaceView(view(), context).configs(), filter, presentConfig),
     'configs.update': async ({ ref, labels }, context) => {
       const { id } = configOf(ref, context)
       await submit([{ op: 'config.update', id, labels }], context)
@@ -74,7 +74,7 @@ export function payloadHandlers(deps: ControlDeps, { submit, once }: CommandWrit
   }
 }
 
-type NewPayload = Params<'secrets.create'>
+type NewPayload = MethodParams<'secrets.create'>
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE */
 function checked(kind: PayloadKind, { name, labels, data, note }: NewPayload): NewPayload {

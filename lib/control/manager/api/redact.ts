@@ -2,16 +2,16 @@
 
 import { withoutValues } from '../../../model/tenants/hidden.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
-import type { AnyMethod, Result } from '../../../protocol/contract/control.js'
+import type { AnyMethod, MethodResult } from '../../../protocol/contract/control.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import { hasRole, type Principal } from '../../../protocol/contract/principal.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { reservationsOf } from './present/present.js'
 
 type Cut = (node: Node) => Node
 
 /** The RPC methods that respond with nodes, which all namespaces share. */
-const withNodes: { readonly [M in AnyMethod]?: (response: Result<M>, cut: Cut) => Result<M> } = {
+const withNodes: { readonly [M in AnyMethod]?: (response: MethodResult<M>, cut: Cut) => MethodResult<M> } = {
   'nodes.get': (node, cut) => cut(node),
   'nodes.list': (list, cut) => ({ ...list, items: list.items.map(cut) }),
   watch(change, cut) {
@@ -25,18 +25,18 @@ const withNodes: { readonly [M in AnyMethod]?: (response: Result<M>, cut: Cut) =
 export function redactionOf<M extends AnyMethod>(
   method: M,
   principal: Principal,
-  view: () => View,
-): ((response: Result<M>) => Result<M>) | undefined {
+  view: () => StoreView,
+): ((response: MethodResult<M>) => MethodResult<M>) | undefined {
   const namespace = principal.key?.namespace
   if (namespace === undefined) return undefined
-  const nodes = withNodes[method] as ((response: Result<M>, cut: Cut) => Result<M>) | undefined
-  const ofNodes = nodes && ((response: Result<M>) => nodes(response, (node) => nodeFor(view(), namespace, node)))
+  const nodes = withNodes[method] as ((response: MethodResult<M>, cut: Cut) => MethodResult<M>) | undefined
+  const ofNodes = nodes && ((response: MethodResult<M>) => nodes(response, (node) => nodeFor(view(), namespace, node)))
   const isViewer = hasRole(principal, 'viewer') && !hasRole(principal, 'deployer')
-  return isViewer ? (response) => withoutValues(ofNodes ? ofNodes(response) : response) as Result<M> : ofNodes
+  return isViewer ? (response) => withoutValues(ofNodes ? ofNodes(response) : response) as MethodResult<M> : ofNodes
 }
 
 /** Counts only the namespace's own tasks. A host's load would tell of the others. */
-function nodeFor(view: View, namespace: string, node: Node): Node {
+function nodeFor(view: StoreView, namespace: string, node: Node): Node {
   const own = reservationsOf(view, node.id, (service) => namespaceOf(view.service(service) ?? { namespace: '' }) === namespace)
   return { ...node, ...own, load: undefined }
 }

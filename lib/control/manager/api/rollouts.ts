@@ -9,8 +9,8 @@ import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { rolloutMethods } from '../../../protocol/contract/rollouts.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode, findService } from '../../../protocol/store/index.js'
+import { namespaceView } from '../../../protocol/store/namespace-view.js'
 import { rejectStopped } from '../../../protocol/store/resources/service/stopped.js'
-import { within } from '../../../protocol/store/within.js'
 import {
   dryRun,
   dryRunDrain,
@@ -37,7 +37,7 @@ type RolloutMethod = keyof typeof rolloutMethods
 export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<RolloutMethod> {
   const { store, clock } = deps
   const view = () => store.view()
-  const find = (ref: string, visibility: Visibility) => findService(within(view(), visibility), ref)
+  const find = (ref: string, visibility: Visibility) => findService(namespaceView(view(), visibility), ref)
   const findStarted = (ref: string, visibility: Visibility) => {
     const service = find(ref, visibility)
     rejectStopped(service)

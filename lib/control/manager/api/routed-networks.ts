@@ -17,7 +17,7 @@ import {
 } from '../../../model/routed/network.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { EngineNetwork, RoutedNetwork } from '../../../model/traffic/network.js'
-import { formatSubnet, freeSubnet, overlaps, subnetOf } from '../../../model/traffic/subnet.js'
+import { formatSubnet, freeSubnet, subnetOf, subnetsOverlap } from '../../../model/traffic/subnet.js'
 import type { NetworkRouting } from '../../../protocol/contract/networks.js'
 import { hasRole } from '../../../protocol/contract/principal.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
@@ -25,7 +25,7 @@ import { rejectOverQuota } from '../../../protocol/store/resources/namespace/quo
 import { routingBlocker, takesRoutedPlan } from '../../../protocol/store/resources/routed/queries.js'
 import { rangesOfNetworks, rangesOfRemovedNetworks, rejectOverlap } from '../../../protocol/store/resources/routed/subnets.js'
 import { brokenTunnelsOf } from '../../../protocol/store/resources/routed/tunnels.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { lookUpMs } from '../engines/engines.js'
 import type { ControlDeps } from './deps.js'
 import type { CallContext } from './handlers.js'
@@ -60,7 +60,7 @@ export async function surveyFor(
     await waitBriefly(
       deps,
       context,
-      (view) => !rangesOfRemovedNetworks(view).some(({ subnet }) => overlaps(subnetOf(subnet), wanted)),
+      (view) => !rangesOfRemovedNetworks(view).some(({ subnet }) => subnetsOverlap(subnetOf(subnet), wanted)),
     )
   }
   const responses = await engines.callAll(engines.nodes().filter(takesRoutedPlan), 'surveyNetworks', {}, lookUpMs, context.signal)
@@ -75,7 +75,11 @@ export async function surveyFor(
 }
 
 /** One subnet for each network. The search depends on the name, so a deploy normally gets the subnets that its plan showed. */
-export function chooseSubnets(view: View, networks: readonly NewNetwork[], ofHosts: readonly UsedRange[]): readonly string[] {
+export function chooseSubnets(
+  view: StoreView,
+  networks: readonly NewNetwork[],
+  ofHosts: readonly UsedRange[],
+): readonly string[] {
   const used = [...rangesOfNetworks(view), ...ofHosts]
   return networks.map(({ name, engine }) => {
     const subnet = engine?.subnet === undefined ? subnetFromPool(view, name, used) : formatSubnet(subnetOf(engine.subnet))
@@ -93,7 +97,7 @@ export function awaitNodeReports(deps: ControlDeps, context: CallContext): Promi
 }
 
 /** A namespace's network shows only the nodes that it uses, because tenants may not list the others. */
-export function presentRouting(view: View, network: RoutedNetwork): NetworkRouting {
+export function presentRouting(view: StoreView, network: RoutedNetwork): NetworkRouting {
   const blocks = view.routedBlocks(network.id).filter(isActive)
   const isVisible = (node: Node): boolean =>
     network.namespace === undefined ? engineDriverOf(node) !== undefined : blocks.some((block) => block.node === node.id)
@@ -118,12 +122,14 @@ export function presentRouting(view: View, network: RoutedNetwork): NetworkRouti
   }
 }
 
-function subnetFromPool(view: View, name: string, used: readonly UsedRange[]): string {
+function subnetFromPool(view: StoreView, name: string, used: readonly UsedRange[]): string {
   const pool = view.cluster?.routedPool ?? defaultRoutedPool
   const taken = used.map(({ subnet }) => subnetOf(subnet))
   const free = freeSubnet([subnetOf(pool)], taken, name, routedSubnetSize)
   if (free !== undefined) return formatSubnet(free)
-  const wide = used.find(({ subnet }) => subnetOf(subnet).size > routedSubnetSize && overlaps(subnetOf(subnet), subnetOf(pool)))
+  const wide = used.find(
+    ({ subnet }) => subnetOf(subnet).size > routedSubnetSize && subnetsOverlap(subnetOf(subnet), subnetOf(pool)),
+  )
   const cause = wide === undefined ? '' : `, because ${wide.subnet} is used by ${wide.user}`
   const message = `network ${name}: the pool ${pool} has no free subnet${cause}; remove a routed network, or choose another pool with skein network set-pool`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'pool', reason: 'in-use', name })
@@ -136,7 +142,11 @@ function requireAdmin(name: string, { principal }: CallContext): void {
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: principal.role, verb: 'control.networks.create' })
 }
 
-async function waitBriefly({ clock, store }: ControlDeps, context: CallContext, isDone: (view: View) => boolean): Promise<void> {
+async function waitBriefly(
+  { clock, store }: ControlDeps,
+  context: CallContext,
+  isDone: (view: StoreView) => boolean,
+): Promise<void> {
   const untilMs = clock.now() + Math.min(reportWaitMs, context.deadlineMs / 3)
   while (!isDone(store.view()) && clock.now() < untilMs && !context.signal?.aborted) await pause(clock, pollMs, context.signal)
 }

@@ -12,7 +12,7 @@ import type { Service as ServiceRecord, ServiceSpec } from '../../../model/spec/
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import { defaultNamespace, inNamespace, namespaceOf, type Visibility } from '../../../model/tenants/namespace.js'
-import { claimsOf, contest, yielding } from '../../../model/traffic/handover.js'
+import { claimsConflict, claimsOf, withoutClaimed } from '../../../model/traffic/handover.js'
 import { openPortWarnings } from '../../../model/traffic/open-ports.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { List } from '../../../protocol/contract/objects.js'
@@ -20,12 +20,12 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { serviceMethods } from '../../../protocol/contract/services.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findService, transact } from '../../../protocol/store/index.js'
-import { decide } from '../../../protocol/store/resources/service/decide.js'
+import { namespaceView } from '../../../protocol/store/namespace-view.js'
+import { resolveServiceOps } from '../../../protocol/store/resources/service/decide.js'
 import { preDeployJobOf } from '../../../protocol/store/resources/service/migrations.js'
 import { rejectStopped } from '../../../protocol/store/resources/service/stopped.js'
 import type { Store } from '../../../protocol/store/store.js'
-import type { View } from '../../../protocol/store/view.js'
-import { within } from '../../../protocol/store/within.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { dependenciesIn, newDeploy, newTry, rejectUpdateOverBudget, startOps, wakeOps } from '../../orchestrator/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import type { ControlDeps } from './deps.js'
@@ -44,7 +44,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
   const hooks = () => deps.features().offers
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
-  const find = (ref: string, visibility: Visibility): ServiceRecord => findService(within(view(), visibility), ref)
+  const find = (ref: string, visibility: Visibility): ServiceRecord => findService(namespaceView(view(), visibility), ref)
   const present = (ref: string, visibility: Visibility): Service => presentService(view(), find(ref, visibility))
   return {
     'services.create': async ({ spec: inputSpec }, context) => {
@@ -67,7 +67,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       return withRequests(presentService(view(), record, hooks().unrecordedSilence()), record, hooks().trafficOf(record.id))
     },
     'services.list': async ({ filter }, context) => {
-      const found = [...within(view(), context).services()].filter(({ spec }) => matchesListFilter(spec, filter))
+      const found = [...namespaceView(view(), context).services()].filter(({ spec }) => matchesListFilter(spec, filter))
       const isSilent = hooks().unrecordedSilence()
       return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each, isSilent)))
     },
@@ -148,7 +148,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
         return submit([...removals, ...stackOps(view(), 'stack.shrunk', stack, context)], { ...context, fingerprints })
       }),
     'services.endpoints': async ({ ref }, context) => {
-      const seen = within(view(), context)
+      const seen = namespaceView(view(), context)
       // Any peer may announce any name, so a service of that name comes first. Announcements belong to `default`.
       const isUnknown = context.namespace === defaultNamespace && (seen.serviceByName(ref) ?? seen.service(ref)) === undefined
       const announced = isUnknown ? endpoints(ref).filter((each) => each.announced) : []
@@ -166,7 +166,7 @@ function refsOf({ id, spec }: ServiceRecord): readonly string[] {
 }
 
 /** Takes from the holders what `spec` wants. A holder that has none of it stays as it is. */
-function releases(view: View, holders: readonly string[], taker: ServiceRecord, spec: ServiceSpec): readonly Op[] {
+function releases(view: StoreView, holders: readonly string[], taker: ServiceRecord, spec: ServiceSpec): readonly Op[] {
   if (holders.length === 0) return []
   if (levelOf(view.cluster) < 5)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'takeFrom needs feature level 5; see skein level show', {
@@ -175,19 +175,19 @@ function releases(view: View, holders: readonly string[], taker: ServiceRecord, 
     })
   rejectRollout(view, taker, spec)
   const wanted = claimsOf(spec)
-  const own = within(view, { namespace: namespaceOf(taker) })
+  const own = namespaceView(view, { namespace: namespaceOf(taker) })
   return [...new Set(holders.map((ref) => findService(own, ref)))].flatMap(
     ({ id, spec: currentSpec, specVersion, version }): Op[] => {
       const isInTheWay =
-        currentSpec.name !== spec.name && contest(claimsOf(currentSpec, view.spec(id, specVersion)?.ports), wanted)
-      return isInTheWay ? [{ op: 'service.update', id, spec: yielding(currentSpec, [wanted]), ifVersion: version }] : []
+        currentSpec.name !== spec.name && claimsConflict(claimsOf(currentSpec, view.spec(id, specVersion)?.ports), wanted)
+      return isInTheWay ? [{ op: 'service.update', id, spec: withoutClaimed(currentSpec, [wanted]), ifVersion: version }] : []
     },
   )
 }
 
 /** A rollback would restore the taker's earlier spec, and leave the routes and ports to nobody. */
-function rejectRollout(view: View, { id, rollout }: ServiceRecord, spec: ServiceSpec): void {
-  const [write] = decide(view, [{ op: 'service.update', id, spec }])
+function rejectRollout(view: StoreView, { id, rollout }: ServiceRecord, spec: ServiceSpec): void {
+  const [write] = resolveServiceOps(view, [{ op: 'service.update', id, spec }])
   if (!(write?.op === 'service.write' && write.isNewSpec) && (rollout === undefined || hasEnded(rollout))) return
   const message = `takeFrom: ${spec.name} would lose the routes and ports in a rollback; first roll out its tasks without them, and wait for the end`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'takeFrom', reason: 'in-progress' })
@@ -196,7 +196,7 @@ function rejectRollout(view: View, { id, rollout }: ServiceRecord, spec: Service
 /** Marking this many slots for removal in one command blocks a manager for about 10 ms. */
 const slotsPerRemoval = 2_000
 
-function removalOf(view: View, id: string): Op {
+function removalOf(view: StoreView, id: string): Op {
   const { steadyCount, unsteady } = view.taskCounts(id)
   return {
     op: steadyCount + unsteady.size > slotsPerRemoval && levelOf(view.cluster) >= 3 ? 'service.retire' : 'service.remove',

@@ -6,8 +6,8 @@ import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { TaskRequest, TaskResponse } from '../../../protocol/contract/peers/task-access.js'
 import { findTask } from '../../../protocol/store/index.js'
-import type { View } from '../../../protocol/store/view.js'
-import { within } from '../../../protocol/store/within.js'
+import { namespaceView } from '../../../protocol/store/namespace-view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { ControlDeps } from './deps.js'
 import type { StreamContext } from './handlers.js'
 
@@ -45,9 +45,9 @@ export async function* accessTask(
 }
 
 /** A service's name stands for its first running task. */
-function runningTask(view: View, visibility: Visibility, ref: string): Task {
+function runningTask(view: StoreView, visibility: Visibility, ref: string): Task {
   const service = view.serviceByName(ref, visibility.namespace)
-  if (service === undefined) return findTask(within(view, visibility), ref)
+  if (service === undefined) return findTask(namespaceView(view, visibility), ref)
   for (const task of view.tasksOfService(service.id))
     if (task.observed === 'running' && task.desired === 'running' && view.node(task.node ?? '')?.state !== 'down') return task
   throw new SkeinError('ERR_SKEIN_PRECONDITION', `service ${ref} has no running task; see \`skein service ps ${ref}\``, {

@@ -1,21 +1,21 @@
 /** The method `tasks.addresses`: asks one node's proxy for addresses that lead to tasks. */
 
 import { nodeLevelOf } from '../../../model/level.js'
-import type { Params, Result } from '../../../protocol/contract/control.js'
+import type { MethodParams, MethodResult } from '../../../protocol/contract/control.js'
 import { findNode } from '../../../protocol/store/index.js'
-import { within } from '../../../protocol/store/within.js'
+import { namespaceView } from '../../../protocol/store/namespace-view.js'
 import { isInCatalog } from '../../dispatcher/index.js'
 import type { ControlDeps } from './deps.js'
 import type { CallContext } from './handlers.js'
 
 export async function taskAddresses(
   { store, proxies }: Pick<ControlDeps, 'store' | 'proxies'>,
-  params: Params<'tasks.addresses'>,
+  params: MethodParams<'tasks.addresses'>,
   context: CallContext,
-): Promise<Result<'tasks.addresses'>> {
+): Promise<MethodResult<'tasks.addresses'>> {
   const view = store.view()
   const node = findNode(view, params.node)
-  const seen = within(view, context)
+  const seen = namespaceView(view, context)
   // A task that has ended is no error here, and neither is a task of another namespace.
   const tasks = [...new Set(params.tasks)].filter((id) => {
     if (seen.service(id) !== undefined) return isInCatalog(view, id)

@@ -5,21 +5,21 @@ import { nodeLevelOf } from '../../../model/level.js'
 import { driverOf } from '../../../model/nodes/driver-abilities.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
-import type { Params, Result } from '../../../protocol/contract/control.js'
+import type { MethodParams, MethodResult } from '../../../protocol/contract/control.js'
 import type { TaskContainer } from '../../../protocol/contract/tasks.js'
 import { findService } from '../../../protocol/store/index.js'
-import { within } from '../../../protocol/store/within.js'
+import { namespaceView } from '../../../protocol/store/namespace-view.js'
 import { lookUpMs } from '../engines/engines.js'
 import type { ControlDeps } from './deps.js'
 import type { CallContext } from './handlers.js'
 
 export async function taskContainers(
   { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
-  { ref }: Params<'tasks.containers'>,
+  { ref }: MethodParams<'tasks.containers'>,
   context: CallContext,
-): Promise<Result<'tasks.containers'>> {
+): Promise<MethodResult<'tasks.containers'>> {
   const view = store.view()
-  const { id: service, spec } = findService(within(view, context), ref)
+  const { id: service, spec } = findService(namespaceView(view, context), ref)
   const tasks = [...view.tasksOfService(service)].sort(
     (a, b) => Number(b.observed === 'running') - Number(a.observed === 'running') || b.generation - a.generation,
   )

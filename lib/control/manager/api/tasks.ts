@@ -7,13 +7,13 @@ import { wasUnobserved } from '../../../model/tasks/rollout.js'
 import { type Task as TaskRecord, taskId } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
-import type { Params, StreamMethod } from '../../../protocol/contract/control.js'
+import type { MethodParams, StreamMethod } from '../../../protocol/contract/control.js'
 import { confinedNamespaceOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { Task, TaskPage, taskMethods, Why } from '../../../protocol/contract/tasks.js'
 import { findNode, findService, findTask } from '../../../protocol/store/index.js'
+import { type NamespaceView, namespaceView } from '../../../protocol/store/namespace-view.js'
 import { newestTask } from '../../../protocol/store/queries.js'
-import type { View } from '../../../protocol/store/view.js'
-import { type NamespaceView, within } from '../../../protocol/store/within.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { describeQueuePosition } from '../../../scheduler/index.js'
 import type { ControlDeps } from './deps.js'
 import type { Handlers } from './handlers.js'
@@ -46,9 +46,9 @@ export function taskHandlers(
         ...(next !== undefined && { next }),
       }
     },
-    'tasks.get': async ({ ref }, context) => presentTask(view(), findTask(within(view(), context), ref), liveState()),
+    'tasks.get': async ({ ref }, context) => presentTask(view(), findTask(namespaceView(view(), context), ref), liveState()),
     'tasks.why': async ({ ref }, context) =>
-      explainTask(view(), taskToExplain(within(view(), context), ref), liveState(), context.principal),
+      explainTask(view(), taskToExplain(namespaceView(view(), context), ref), liveState(), context.principal),
   }
 }
 
@@ -81,14 +81,14 @@ function reportsOn(deps: ControlDeps, tasks: readonly TaskRecord[]): Pick<TaskPa
 }
 
 /** Nodes and specs belong to no namespace, or are reached only through a task. */
-type TaskView = NamespaceView & Pick<View, 'node' | 'nodeByName' | 'nodes' | 'spec'>
+type TaskView = NamespaceView & Pick<StoreView, 'node' | 'nodeByName' | 'nodes' | 'spec'>
 
-function seenBy(view: View, visibility: Visibility): TaskView {
+function seenBy(view: StoreView, visibility: Visibility): TaskView {
   const { node, nodeByName, nodes, spec } = view
-  return { ...within(view, visibility), node, nodeByName, nodes, spec }
+  return { ...namespaceView(view, visibility), node, nodeByName, nodes, spec }
 }
 
-type Filter = Omit<Params<'tasks.list'>, 'after'>
+type Filter = Omit<MethodParams<'tasks.list'>, 'after'>
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
 function tasksFor(view: TaskView, { service, node }: Filter): TaskRecord[] {
@@ -233,7 +233,7 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : 1
 }
 
-function explainTask(view: View, record: TaskRecord, deps: ControlDeps, principal: Principal): Why {
+function explainTask(view: StoreView, record: TaskRecord, deps: ControlDeps, principal: Principal): Why {
   const task = presentTask(view, record, deps)
   const history = [...view.tasksOfSlot(record.service, record.slot)]
     .filter((other) => other.generation < record.generation)

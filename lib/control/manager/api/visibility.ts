@@ -5,7 +5,7 @@ import { allNamespaces, defaultNamespace, type Visibility } from '../../../model
 import { wireNameOf } from '../../../protocol/contract/authorize.js'
 import { type AnyMethod, traitsOf } from '../../../protocol/contract/control.js'
 import { confinedNamespaceOf, type Principal } from '../../../protocol/contract/principal.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 /**
  * @param requested The namespace that the call names. Without one, it acts in the caller's own namespace or in `default`.
@@ -36,7 +36,7 @@ export function rejectForeign(principal: Principal, namespace: string, method: A
 }
 
 /** Callers choose their request ids. Under the same id, no namespace gets the outcome of another's request, or of a namesake's. */
-export function requestIdIn(view: Pick<View, 'namespace'>, namespace: string, requestId: string): string {
+export function requestIdIn(view: Pick<StoreView, 'namespace'>, namespace: string, requestId: string): string {
   if (namespace === defaultNamespace) return requestId
   const id = view.namespace(namespace)?.id
   return createHash('sha256').update(`${namespace}/${id}/${requestId}`).digest('base64url').slice(0, 27)

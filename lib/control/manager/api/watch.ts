@@ -9,7 +9,7 @@ import type { Task as TaskRecord } from '../../../model/tasks/task.js'
 import { defaultNamespace, namespaceRemoved } from '../../../model/tenants/namespace.js'
 import type { Network as NetworkRecord } from '../../../model/traffic/network.js'
 import { authorizeKey } from '../../../protocol/contract/authorize.js'
-import type { Params } from '../../../protocol/contract/control.js'
+import type { MethodParams } from '../../../protocol/contract/control.js'
 import type { Change, Kind, WatchedObjects } from '../../../protocol/contract/watch.js'
 import type { StoreChange } from '../../../protocol/store/watch/changes.js'
 import type { ControlDeps } from './deps.js'
@@ -20,7 +20,7 @@ const allKinds: readonly Kind[] = ['service', 'task', 'node', 'network', 'kv']
 
 export async function* watch(
   deps: ControlDeps,
-  { kinds, prefix, since }: Params<'watch'>,
+  { kinds, prefix, since }: MethodParams<'watch'>,
   { signal, ...visibility }: StreamContext,
 ): AsyncGenerator<Change> {
   const rejectionFor = (kind: Kind) =>

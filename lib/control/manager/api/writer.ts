@@ -6,7 +6,7 @@ import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { rejectionOf } from '../../../protocol/store/index.js'
 import type { Store } from '../../../protocol/store/store.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { CallContext } from './handlers.js'
 
 export interface CommandWriter {
@@ -34,7 +34,7 @@ export function submissionOf({ principal, requestId, fingerprints, deadlineMs, s
   return { requestId, fingerprints, by: principal.node ?? 'client', who: principal.name, deadlineMs, signal, audit }
 }
 
-export function callerName(view: View, { principal: { name = '' } }: CallContext): string {
+export function callerName(view: StoreView, { principal: { name = '' } }: CallContext): string {
   return view.node(name)?.name ?? name
 }
 
@@ -43,7 +43,7 @@ const stackCharsMax = 256
 
 /** Informs the stack's fence of a write that has no place in line. Nothing below level 6. */
 export function stackOps(
-  view: View,
+  view: StoreView,
   op: Extract<Op['op'], `stack.${string}`>,
   stack: string | undefined,
   context: CallContext,
@@ -57,7 +57,7 @@ export function withoutDeployFence({ deploy: _, ...context }: CallContext): Call
   return context
 }
 
-function fenced(view: View, ops: readonly Op[], context: CallContext): readonly Op[] {
+function fenced(view: StoreView, ops: readonly Op[], context: CallContext): readonly Op[] {
   if (context.deploy === undefined) return ops
   if (!('place' in context.deploy))
     return [...stackOps(view, `stack.${context.deploy.kind}`, context.deploy.stack, context), ...ops]

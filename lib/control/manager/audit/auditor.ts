@@ -5,12 +5,12 @@ import { type AuditFacts, auditLevel } from '../../../model/tenants/audit.js'
 import type { StreamHead } from '../../../protocol/contract/call.js'
 import { type AnyMethod, traitsOf } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { auditingOf, describeCall, describeRejection } from './describe.js'
 import { type RejectionDeps, RejectionRecorder } from './rejections.js'
 
 export interface AuditorDeps extends RejectionDeps {
-  view(): View
+  view(): StoreView
 }
 
 interface Caller {

@@ -8,10 +8,10 @@ import { allNamespaces, defaultNamespace, inNamespace } from '../../../model/ten
 import { settingGroups } from '../../../model/tenants/tenant.js'
 import type { StreamHead } from '../../../protocol/contract/call.js'
 import { type AnyMethod, traitsOf } from '../../../protocol/contract/control.js'
-import type { Auditing } from '../../../protocol/contract/define.js'
+import type { AuditPolicy } from '../../../protocol/contract/define.js'
 import { confinedNamespaceOf, type Principal } from '../../../protocol/contract/principal.js'
-import type { View } from '../../../protocol/store/view.js'
-import { within } from '../../../protocol/store/within.js'
+import { namespaceView } from '../../../protocol/store/namespace-view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 /** The first of these parameters that a call has names its object. */
 const names = ['spec.name', 'ref', 'name', 'stack', 'service', 'task', 'registry', 'settings.image', 'image', 'queue']
@@ -36,7 +36,7 @@ const details = {
 const charsMax = 120
 
 /** @param params Must be valid. */
-export function auditingOf(method: AnyMethod, params: unknown): Auditing {
+export function auditingOf(method: AnyMethod, params: unknown): AuditPolicy {
   const { audit, effect, access, keyRole } = traitsOf(method)
   if (audit !== undefined) return typeof audit === 'string' ? audit : audit.choose(params as never)
   // Apps and agents write all the time, and would leave no room for what people do.
@@ -49,14 +49,14 @@ function isAudited(method: AnyMethod): boolean {
 
 /** @param params Need not be valid. */
 export function describeCall(
-  view: View,
+  view: StoreView,
   method: AnyMethod,
   params: unknown,
   principal: Principal,
   namespace: string,
 ): AuditFacts {
   const input = names.map((path) => textAt(params, path)).find((each) => each !== undefined) ?? ''
-  const seen = within(view, { namespace })
+  const seen = namespaceView(view, { namespace })
   const named = seen.secret(input) ?? seen.config(input) ?? seen.network(input) ?? view.node(input)
   const parts = Object.entries(details).flatMap(([label, path]) => {
     const value = textAt(params, path)
@@ -80,7 +80,7 @@ export function describeCall(
  * caller sent, so the entry has only its code, and the setting or limit that it names.
  */
 export function describeRejection(
-  view: View,
+  view: StoreView,
   method: AnyMethod,
   params: unknown,
   { principal, namespace: requested }: StreamHead & { readonly principal: Principal },

@@ -6,8 +6,8 @@ import type { Logger } from '../../../base/logger.js'
 import { queueMicrotask } from '../../../base/timers.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { Store } from '../../../protocol/store/store.js'
-import type { View } from '../../../protocol/store/view.js'
-import type { Change } from '../../../protocol/store/watch/changes.js'
+import type { StoreView } from '../../../protocol/store/view.js'
+import type { RecordChange } from '../../../protocol/store/watch/changes.js'
 import { ControllerHealth } from './health.js'
 import type { Controller } from './leadership.js'
 
@@ -20,7 +20,7 @@ export interface ControllerDeps {
 export interface ControllerSpec {
   readonly name: string
   /** The changes that call for a round. A function sees every change. A snapshot always calls for a round. */
-  readonly wakeOn?: readonly Change['kind'][] | ((change: Change) => boolean)
+  readonly wakeOn?: readonly RecordChange['kind'][] | ((change: RecordChange) => boolean)
   /** Follows other causes of a round, such as `store.onWrite`. Returns the functions that unsubscribe. */
   subscribe?(wake: (afterMs?: number) => void): readonly (() => void)[]
   /** The pause before the first round, and after a change. Without it, a round waits for no timer. */
@@ -31,7 +31,7 @@ export interface ControllerSpec {
 }
 
 export interface ControllerRound extends Pick<ControllerLoop, 'signal' | 'submit' | 'spawn'> {
-  readonly view: View
+  readonly view: StoreView
   /** The shortest pause that was asked for before this round. */
   readonly waitedMs: number
 }
@@ -122,7 +122,7 @@ export class ControllerLoop implements Controller {
     this.#jobs.set(key, run().then(ended, failed))
   }
 
-  #notice(changes: readonly Change[], wakeOn: NonNullable<ControllerSpec['wakeOn']>): void {
+  #notice(changes: readonly RecordChange[], wakeOn: NonNullable<ControllerSpec['wakeOn']>): void {
     let isWanted = changes.length === 0
     for (const change of changes) {
       try {

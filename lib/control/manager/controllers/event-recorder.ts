@@ -1,14 +1,14 @@
 import { anySignal } from '../../../base/async/any-signal.js'
 import { messageOf } from '../../../base/errors.js'
 import { settlesWithin } from '../../../base/pause.js'
-import { clipped, type EventFacts } from '../../../model/event.js'
+import { type EventFacts, truncateEventText } from '../../../model/event.js'
 import { levelOf } from '../../../model/level.js'
 import { isUnready } from '../../../model/spec/health.js'
 import { type Task, taskId, wasDisplaced } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
-import type { View } from '../../../protocol/store/view.js'
-import type { Change } from '../../../protocol/store/watch/changes.js'
+import type { StoreView } from '../../../protocol/store/view.js'
+import type { RecordChange } from '../../../protocol/store/watch/changes.js'
 import type { ControlDeps } from '../api/deps.js'
 import { serviceNameOf } from '../api/present/present.js'
 import { type ControllerDeps, type ControllerLoop, type ControllerRound, controllerLoop, type NextRound } from './controller.js'
@@ -60,7 +60,7 @@ export class EventRecorder {
     })
   }
 
-  #notice(change: Change): boolean {
+  #notice(change: RecordChange): boolean {
     if (change.kind !== 'task' || change.type !== 'set') return change.kind === 'cluster'
     const { object: task, was } = change
     const hasFailed = (task.observed === 'failed' || task.observed === 'rejected') && task.observed !== was?.observed
@@ -113,7 +113,7 @@ export class EventRecorder {
       const { task, movedFrom } = incident
       const node = this.#deps.store.view().node(task.node ?? '')
       const state = node === undefined ? taskText(task) : `on ${node.name}: ${taskText(task)}`
-      const detail = clipped(movedFrom === undefined ? state : `from ${movedFrom} to ${node?.name ?? task.node}`)
+      const detail = truncateEventText(movedFrom === undefined ? state : `from ${movedFrom} to ${node?.name ?? task.node}`)
       return {
         kind: 'task',
         action: actionOf(incident),
@@ -138,7 +138,7 @@ export class EventRecorder {
     const lines: string[] = []
     const read = async (node: string): Promise<void> => {
       for await (const { text } of agentLogs(node, taskId(task), { follow: false, tail: linesMax }, signal)) {
-        if (signal.aborted || lines.push(clipped(text)) === linesMax) return
+        if (signal.aborted || lines.push(truncateEventText(text)) === linesMax) return
       }
     }
     if (task.node !== undefined) await settlesWithin(read(task.node), clock, linesWithinMs)
@@ -154,7 +154,7 @@ export class EventRecorder {
 }
 
 /** The name of the node on which the task's predecessor ran, if that node is now down, drained or removed. */
-function abandonedNodeOf(view: View, task: Task): string | undefined {
+function abandonedNodeOf(view: StoreView, task: Task): string | undefined {
   if (task.generation === 1) return undefined
   const before = [...view.tasksOfSlot(task.service, task.slot)].findLast(
     ({ generation, node }) => generation < task.generation && node !== undefined,

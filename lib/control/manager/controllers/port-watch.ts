@@ -9,7 +9,7 @@ import type { TaskPort } from '../../../model/traffic/port.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { Store } from '../../../protocol/store/index.js'
 import { portWaitOf } from '../../../protocol/store/resources/service/port-wait.js'
-import type { Change } from '../../../protocol/store/watch/changes.js'
+import type { RecordChange } from '../../../protocol/store/watch/changes.js'
 import {
   type ArrivingTask,
   arrivalOps,
@@ -50,7 +50,7 @@ export class PortWatch {
     this.#noticeAll()
   }
 
-  #notice(change: Change): boolean {
+  #notice(change: RecordChange): boolean {
     if (change.kind === 'cluster') this.#noticeAll()
     else if (change.kind === 'node') for (const changed of this.#changed.values()) changed.resolve()
     else if (change.kind === 'service') this.#noticeService((change.type === 'set' ? change.object : change.was).id)

@@ -2,13 +2,13 @@
 import { SkeinError } from '../../../base/errors.js'
 import { describeCut, dialRemedy } from '../../../model/nodes/dials.js'
 import type { Node } from '../../../model/nodes/node.js'
-import { type Load, overloadRemedy } from '../../../model/nodes/overload.js'
-import type { View } from '../../../protocol/store/view.js'
+import { type LoadSignals, overloadRemedy } from '../../../model/nodes/overload.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { DialSurvey } from './survey.js'
 
 interface GuardDeps {
   readonly survey: DialSurvey
-  load(node: string): Load | undefined
+  load(node: string): LoadSignals | undefined
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
@@ -24,7 +24,7 @@ export async function checkDiallable(deps: GuardDeps, node: Node): Promise<void>
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function checkOthersLinked(deps: GuardDeps, view: View, { id, name }: Node): Promise<void> {
+export async function checkOthersLinked(deps: GuardDeps, view: StoreView, { id, name }: Node): Promise<void> {
   const { survey } = deps
   await Promise.all([...new Set(survey.fatalCuts(id).flat())].map((each) => survey.runRound(each)))
   const cut = survey.fatalCuts(id)

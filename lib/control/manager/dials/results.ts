@@ -4,7 +4,7 @@
  * In its round a node dials the hubs, which are the voters and a few standby managers. The leader dials each node that is no hub.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { type Dial, isFailed } from '../../../model/nodes/dials.js'
+import { type DialResult, isFailed } from '../../../model/nodes/dials.js'
 import type { Node } from '../../../model/nodes/node.js'
 
 export type DialNode = Pick<Node, 'id' | 'address' | 'state' | 'version'>
@@ -30,14 +30,14 @@ const roundsMax = { first: 10, repeated: 2 }
 const failingMax = 200
 
 export class DialResults {
-  readonly #dials = new Map<string, Dial>()
+  readonly #dials = new Map<string, DialResult>()
   readonly #rounds = new Map<string, Round>()
   #hubs: readonly string[] = []
   #hubStamp = ''
   #sites: ReadonlyMap<string, DialNode> = new Map()
   /** The nodes whose dials are notable. */
   #notableNodes: ReadonlySet<string> = new Set()
-  #notable: readonly Dial[] | undefined
+  #notable: readonly DialResult[] | undefined
 
   /** Forgets the results for nodes that are gone, and for addresses that have changed. */
   follow(sites: readonly DialNode[], hubs: readonly DialNode[]): void {
@@ -49,13 +49,13 @@ export class DialResults {
   }
 
   /** Replaces all results. */
-  adopt(dials: readonly Dial[]): void {
+  adopt(dials: readonly DialResult[]): void {
     this.#dials.clear()
     this.#notable = undefined
     for (const dial of dials) this.record(dial)
   }
 
-  record(dial: Dial): void {
+  record(dial: DialResult): void {
     const { from, to, address } = dial
     const isRequested = this.isHub(to) ? this.#sites.has(from) : this.isHub(from)
     if (!isRequested || this.#sites.get(to)?.address !== address) return
@@ -69,7 +69,7 @@ export class DialResults {
     if (this.get(from, to)?.fault === undefined && this.#dials.delete(this.#keyOf(from, to))) this.#notable = undefined
   }
 
-  get(from: string, to: string): Dial | undefined {
+  get(from: string, to: string): DialResult | undefined {
     return this.#dials.get(this.#keyOf(from, to))
   }
 
@@ -78,7 +78,7 @@ export class DialResults {
   }
 
   /** See `DialReport.dials`. The same array is returned until something changes. */
-  get notable(): readonly Dial[] {
+  get notable(): readonly DialResult[] {
     if (this.#notable !== undefined) return this.#notable
     const all = [...this.#dials.values()].filter(({ from, to }) => !this.isHub(to) || this.#isUp(from))
     const failing = new Set(all.filter(isFailed).flatMap(({ from, to }) => [from, to]))
@@ -88,7 +88,7 @@ export class DialResults {
   }
 
   /** A failed dial of this node, or else a good one. Undefined if its address is untried. */
-  dialOf(node: string): Dial | undefined {
+  dialOf(node: string): DialResult | undefined {
     if (!this.isHub(node)) return this.get('', node)
     const dials = this.notable.filter(({ to, isInferred }) => to === node && !isInferred)
     return dials.find(isFailed) ?? dials[0] ?? [...this.#dials.values()].find(({ to, isInferred }) => to === node && !isInferred)
@@ -159,7 +159,7 @@ export class DialResults {
     return Math.max(periodMs, 1_000 * (this.isHub(node) ? this.#hubs.length ** 2 / 2 : this.#sites.size))
   }
 
-  #resultsOf(node: string): readonly (Dial | undefined)[] {
+  #resultsOf(node: string): readonly (DialResult | undefined)[] {
     const own = this.#hubs.filter((hub) => hub !== node && this.#isUp(hub)).map((hub) => this.get(node, hub))
     return this.isHub(node) || this.#sites.get(node)?.address === '' ? own : [...own, this.dialOf(node)]
   }

@@ -5,20 +5,20 @@ import type { Clock } from '../../../base/clock.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { softwareOf } from '../../../model/level.js'
 import {
-  type Dial,
   type DialReport,
+  type DialResult,
   describeCut,
   dialLevel,
   evaluatePairs,
   failureTolerance,
   isFailed,
-  type Pair,
+  type NodePair,
 } from '../../../model/nodes/dials.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { describeStall, isStalled } from '../../../model/nodes/stalled-disk.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
-import type { Params, Result, UnaryMethod } from '../../../protocol/contract/control.js'
+import type { MethodParams, MethodResult, UnaryMethod } from '../../../protocol/contract/control.js'
 import type { NodeLoad } from '../../../protocol/contract/nodes.js'
 import {
   type DialRequest,
@@ -37,7 +37,7 @@ export interface SurveyDeps {
   readonly clock: Clock
   readonly pool: Pick<LinkPool, 'link' | 'call' | 'observe'>
   readonly requestDial: DialRequester
-  forward<M extends UnaryMethod>(node: string, method: M, params: Params<M>, head: CallHead): Promise<Result<M>>
+  forward<M extends UnaryMethod>(node: string, method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>>
   readonly store: Pick<Store, 'view' | 'onChange'>
   leaderNode(): string | undefined
   /** Node ids. */
@@ -61,7 +61,7 @@ export class DialSurvey {
   #hubs: readonly Node[] = []
   /** The voters that the book knows. Undefined once a node has changed. */
   #followed: string | undefined
-  #shared: readonly Dial[] | undefined
+  #shared: readonly DialResult[] | undefined
   #undo: (() => void)[] = []
 
   constructor(deps: SurveyDeps) {
@@ -99,7 +99,7 @@ export class DialSurvey {
   }
 
   /** Takes the leader's results. */
-  adopt(dials: readonly Dial[]): void {
+  adopt(dials: readonly DialResult[]): void {
     if (!this.#leads) this.book.adopt(dials)
   }
 
@@ -127,7 +127,7 @@ export class DialSurvey {
   }
 
   /** The cut pairs, if they would cost the quorum once this node has lost its vote. */
-  fatalCuts(node: string): readonly Pair[] {
+  fatalCuts(node: string): readonly NodePair[] {
     const { voters, responsive } = this.#deps
     if (!responsive().includes(node)) return []
     const staying = this.#working().filter((id) => id !== node)

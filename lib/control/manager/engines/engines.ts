@@ -14,7 +14,7 @@ import { type InNamespace, namespacesLevel } from '../../../model/tenants/namesp
 import { parseSubnet } from '../../../model/traffic/subnet.js'
 import { offerSchema } from '../../../protocol/contract/peers/bulk.js'
 import { bytes, count } from '../../../protocol/contract/schemas.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { EngineCalls, EngineMethod } from '../../../runtime/drivers/engine-store.js'
 
 export interface NodeEngineRequest {
@@ -189,11 +189,11 @@ const responseSchemas: { readonly [M in EngineMethod]: v.GenericSchema<unknown, 
 
 /** The leader's access to the container engines of the nodes. */
 export class NodeEngines {
-  readonly #view: () => View
+  readonly #view: () => StoreView
   readonly #clock: Clock
   readonly #send: SendToEngine
 
-  constructor(view: () => View, clock: Clock, send: SendToEngine) {
+  constructor(view: () => StoreView, clock: Clock, send: SendToEngine) {
     this.#view = view
     this.#clock = clock
     this.#send = send

@@ -5,15 +5,15 @@ import { remoteAbilitiesIn } from '../../../model/nodes/driver-status.js'
 import { remoteDriverViolations } from '../../../model/spec/remote-needs.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
-import { invalid } from '../../../model/validate.js'
-import type { View } from '../../../protocol/store/view.js'
+import { invalidSpecError } from '../../../model/validate.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function rejectUnsupportedOnRemote(view: View, namespace: string, spec: ServiceSpec): void {
+export function rejectUnsupportedOnRemote(view: StoreView, namespace: string, spec: ServiceSpec): void {
   const driver = driverOf(spec.task)
   const can = abilitiesOf(driver).isAssumed ? remoteAbilitiesIn(view.nodes(), driver) : undefined
   if (can === undefined) return
   const others = Array.from(view.servicesIn(namespace), (service) => service.spec)
   const [first] = remoteDriverViolations(spec, can, others, inNamespace(namespace))
-  if (first !== undefined) throw invalid(first.path, first.why, undefined)
+  if (first !== undefined) throw invalidSpecError(first.path, first.why, undefined)
 }

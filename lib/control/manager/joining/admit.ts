@@ -3,11 +3,11 @@ import { SkeinError } from '../../../base/errors.js'
 import { isNodeRejected } from '../../../model/cluster.js'
 import { oldManagerRejection } from '../../../model/level.js'
 import { type Identity, outdatedClient } from '../../../protocol/security/index.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { supersededAdvice } from './superseded-key.js'
 
 /** Returns the reason to refuse the link, if there is one. */
-export function admitLink(view: View, { node, role, key }: Identity, version: number): SkeinError | undefined {
+export function admitLink(view: StoreView, { node, role, key }: Identity, version: number): SkeinError | undefined {
   if (role === 'manager') {
     const tooOld = oldManagerRejection(view.cluster, version)
     if (tooOld !== undefined) return tooOld
@@ -27,7 +27,7 @@ export function admitLink(view: View, { node, role, key }: Identity, version: nu
   return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', message, { reason: 'retired-root' })
 }
 
-export function isOnRecord(view: View, node: string, key: string): boolean {
+export function isOnRecord(view: StoreView, node: string, key: string): boolean {
   const { certificate } = view.node(node) ?? {}
   return certificate !== undefined && (certificate.key === key || certificate.before === key)
 }

@@ -4,12 +4,12 @@ import { SkeinError } from '../../../base/errors.js'
 import type { NodeRole } from '../../../model/nodes/node.js'
 import type { ManagerAddress } from '../../../protocol/contract/peers/session.js'
 import { digestOf, formatJoinString, issuingRoot, tokenSecret } from '../../../protocol/security/index.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { ManagerOptions } from '../options.js'
 
 export function joinStringFor(
   role: NodeRole,
-  { cluster }: View,
+  { cluster }: StoreView,
   managers: readonly ManagerAddress[],
   self: Pick<ManagerOptions, 'node' | 'dataKey'>,
 ): string {

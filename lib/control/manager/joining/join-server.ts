@@ -1,6 +1,6 @@
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { type Random, randomBelow } from '../../../base/random.js'
-import { type Cluster, isNodeRejected, rejectedNodes } from '../../../model/cluster.js'
+import { type ClusterRecord, isNodeRejected, rejectedNodes } from '../../../model/cluster.js'
 import type { RequestIdentity } from '../../../model/command.js'
 import { levelOf } from '../../../model/level.js'
 import type { Access, NodeCertificate } from '../../../model/nodes/access.js'
@@ -22,7 +22,9 @@ import type { ManagerAddress } from '../../../protocol/contract/peers/session.js
 import {
   type AuthorityWorld,
   addRoot,
+  type CertificateSubject,
   type CertifiedRole,
+  certificateLifetimes,
   checkPossession,
   checkPublicKey,
   checkSecret,
@@ -31,13 +33,11 @@ import {
   type Identity,
   issueFrom,
   issuingRoot,
-  lifetimes,
   openKeyring,
   readCertificate,
   retireRoots,
   rotateToken,
   rotationStep,
-  type Subject,
   type TokenRole,
   toPem,
   trustOf,
@@ -169,8 +169,8 @@ export class JoinServer implements JoinApi {
    * Throws if the token's secret is wrong. An unknown secret may be new, so this manager catches up and checks again.
    * @returns the cluster record against which the token was verified
    */
-  async #rejectSecret(role: TokenRole, secret: string): Promise<Cluster> {
-    const check = (cluster: Cluster): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> | undefined =>
+  async #rejectSecret(role: TokenRole, secret: string): Promise<ClusterRecord> {
+    const check = (cluster: ClusterRecord): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> | undefined =>
       checkSecret(cluster.access, this.#authority(), role, secret)
     if (check(this.#cluster())?.detail.part === 'secret') await this.#deps.confirm()
     const cluster = this.#cluster()
@@ -188,7 +188,12 @@ export class JoinServer implements JoinApi {
     const { id, access } = token === undefined ? this.#cluster() : await this.#rejectSecret(token.role, token.secret)
     checkProof('credential', request.id, request, binding)
     const role: CertifiedRole = (token?.role ?? caller.role) === 'manager' ? 'operator' : 'app'
-    const certificate = this.#issue(access, { cluster: id, role, id: request.id }, request.publicKey, lifetimes.clientMs)
+    const certificate = this.#issue(
+      access,
+      { cluster: id, role, id: request.id },
+      request.publicKey,
+      certificateLifetimes.clientMs,
+    )
     return { certificate, role, trust: trustOf(id, access) }
   }
 
@@ -200,7 +205,7 @@ export class JoinServer implements JoinApi {
   stopgap(node: string, publicKey: Uint8Array, untilMs: number): Uint8Array | undefined {
     const { cluster } = this.#deps.store.view()
     if (cluster === undefined) return undefined
-    const lifetimeMs = Math.max(lifetimes.stopgapMs, untilMs - this.#deps.wallMs())
+    const lifetimeMs = Math.max(certificateLifetimes.stopgapMs, untilMs - this.#deps.wallMs())
     return this.#issue(cluster.access, { cluster: cluster.id, role: 'manager', id: node }, publicKey, lifetimeMs)
   }
 
@@ -342,7 +347,7 @@ export class JoinServer implements JoinApi {
       access,
       { cluster, role, id },
       publicKey,
-      isEphemeral ? lifetimes.ephemeralMs : lifetimes.nodeMs,
+      isEphemeral ? certificateLifetimes.ephemeralMs : certificateLifetimes.nodeMs,
     )
     const fields = certificateFields(certificate, access)
     const moved = address === was ? [] : [{ op: 'node.update', id, address } as const]
@@ -350,7 +355,7 @@ export class JoinServer implements JoinApi {
     return certificate
   }
 
-  #issue(access: Access, subject: Subject, publicKey: Uint8Array, lifetimeMs: number): Uint8Array {
+  #issue(access: Access, subject: CertificateSubject, publicKey: Uint8Array, lifetimeMs: number): Uint8Array {
     return issueFrom(access, this.#authority(), subject, checkPublicKey(publicKey), lifetimeMs)
   }
 
@@ -358,7 +363,7 @@ export class JoinServer implements JoinApi {
     return { cluster: this.#cluster().id, dataKey: this.#deps.dataKey, nowMs: this.#deps.wallMs() }
   }
 
-  #cluster(): Cluster {
+  #cluster(): ClusterRecord {
     const { cluster } = this.#deps.store.view()
     if (cluster !== undefined) return cluster
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still bootstrapping; try again', {

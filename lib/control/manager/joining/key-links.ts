@@ -8,14 +8,14 @@ import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import { chainToAnchor, type KeyDesk, serverNameOfPin, trustOf } from '../../../protocol/security/index.js'
 import { rejectionOfKey, unknownKey } from '../../../protocol/store/resources/access-key/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { ControlServer } from '../api/control-server.js'
 
 export interface KeyLinksDeps {
   readonly clock: Clock
   readonly pool: Pick<LinkPool, 'linksOfRole'>
   readonly control: Pick<ControlServer, 'call' | 'audit'>
-  view(): View
+  view(): StoreView
   /** Decrypts an anchor's private key. */
   open(anchor: KeyAnchor): Uint8Array
 }

@@ -4,17 +4,17 @@
  * admin has to vouch for it by rotating the join token. Pure.
  */
 import { SkeinError } from '../../../base/errors.js'
-import type { Cluster } from '../../../model/cluster.js'
+import type { ClusterRecord } from '../../../model/cluster.js'
 import type { Node, NodeRole } from '../../../model/nodes/node.js'
 import type { JoinRequest } from '../../../protocol/contract/peers/join.js'
-import { fingerprint, identify, lifetimes, readCertificate, trustOf } from '../../../protocol/security/index.js'
+import { certificateLifetimes, fingerprint, identifyPeer, readCertificate, trustOf } from '../../../protocol/security/index.js'
 
 /** From this feature level on, the cluster records when a join token was rotated. */
 export const tokenTimesLevel = 9
 const freshForMs = 3_600_000
 
 /** The caller has checked the token's secret, and the proof of the key. @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS */
-export function checkSupersededKey(cluster: Cluster, node: Node, request: JoinRequest, nowMs: number): void {
+export function checkSupersededKey(cluster: ClusterRecord, node: Node, request: JoinRequest, nowMs: number): void {
   if (isFresh(cluster, node, request.role, nowMs) && wasCertified(cluster, request)) return
   const message = `node id ${node.id} belongs to another key; ${supersededAdvice(node)}`
   throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name: node.id })
@@ -29,21 +29,21 @@ function roleOf(node: Node | undefined): NodeRole {
 }
 
 /** The token must be newer than the node's last certificate, so one rotation lets each node return only once. */
-function isFresh(cluster: Cluster, node: Node, token: NodeRole, nowMs: number): boolean {
+function isFresh(cluster: ClusterRecord, node: Node, token: NodeRole, nowMs: number): boolean {
   const rotatedAtMs = token === 'manager' ? cluster.managerTokenAtMs : cluster.workerTokenAtMs
   if (rotatedAtMs === undefined || node.certificate === undefined) return false
   if (token === 'worker' && roleOf(node) === 'manager') return false
   // A certificate's times are rounded down to seconds.
-  const certifiedByMs = node.certificate.notAfterMs - lifetimes.nodeMs + 1_000
+  const certifiedByMs = node.certificate.notAfterMs - certificateLifetimes.nodeMs + 1_000
   return rotatedAtMs >= certifiedByMs && Math.abs(nowMs - rotatedAtMs) <= freshForMs
 }
 
 /** True if this cluster has once certified the key for this node. The certificate may have expired. */
-function wasCertified(cluster: Cluster, { id, publicKey, certificate }: JoinRequest): boolean {
+function wasCertified(cluster: ClusterRecord, { id, publicKey, certificate }: JoinRequest): boolean {
   if (certificate === undefined) return false
   try {
     const { notBeforeMs } = readCertificate(certificate)
-    const { node, key } = identify(trustOf(cluster.id, cluster.access), { certificate, chain: [] }, 'dialler', notBeforeMs)
+    const { node, key } = identifyPeer(trustOf(cluster.id, cluster.access), { certificate, chain: [] }, 'dialler', notBeforeMs)
     return node === id && key === fingerprint(publicKey)
   } catch {
     return false // malformed, or from another root

@@ -7,7 +7,7 @@ import { legacyNodeText } from '../../../model/legacy-text/nodes.js'
 import { softwareOf } from '../../../model/level.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
-import type { Params } from '../../../protocol/contract/control.js'
+import type { MethodParams } from '../../../protocol/contract/control.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { RaftRunner } from '../../../raft/runner/index.js'
 import type { MembershipView } from '../../dispatcher/index.js'
@@ -25,7 +25,7 @@ export interface DepartureDeps extends Pick<FeatureDeps, 'clock' | 'features' | 
   readonly store: Pick<Store, 'view' | 'submit'>
   /** The leader, if it is reachable. */
   leaderNode(): string | undefined
-  forward(node: string, method: 'nodes.remove', params: Params<'nodes.remove'>, head: CallHead): Promise<unknown>
+  forward(node: string, method: 'nodes.remove', params: MethodParams<'nodes.remove'>, head: CallHead): Promise<unknown>
 }
 
 /** Long enough for a learner to catch up, an election and a removal. A supervisor would kill a much slower shutdown. */

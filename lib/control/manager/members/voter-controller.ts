@@ -6,7 +6,7 @@ import { hasNodeReason } from '../../../model/nodes/node-status.js'
 import type { Store } from '../../../protocol/store/store.js'
 import {
   type AutopilotView,
-  Health,
+  MemberHealthTracker,
   planAutopilot,
   type ResolvedAutopilotOptions,
   resolveAutopilotOptions,
@@ -48,7 +48,7 @@ const deadElections = 30
 export class VoterController {
   readonly #deps: VoterControllerDeps
   readonly #options: ResolvedAutopilotOptions
-  readonly #health: Health
+  readonly #health: MemberHealthTracker
   /** By Raft id: when this leader first checked the manager. */
   readonly #knownSinceMs = new Map<number, number>()
   /** By Raft id of a new manager: the manager that it replaced. */
@@ -63,7 +63,7 @@ export class VoterController {
     const { votersWanted: voters = 1, electionMs } = deps
     const times = { stableMs: stableElections * electionMs, deadMs: deadElections * electionMs }
     this.#options = resolveAutopilotOptions({ voters, ...times }, electionMs)
-    this.#health = new Health({ lagEntriesMax: this.#options.lagEntriesMax, lateMs: electionMs })
+    this.#health = new MemberHealthTracker({ lagEntriesMax: this.#options.lagEntriesMax, lateMs: electionMs })
   }
 
   /** Undefined if votes do not depend on presence, so that an idle leader needs no timer. */

@@ -2,7 +2,7 @@ import type { Clock } from '../../../base/clock.js'
 import { RejectedNodeTracker } from '../../../model/cluster.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../../protocol/contract/peers/session.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { RaftLinks } from './raft-links.js'
 
 export interface MeshDeps {
@@ -11,7 +11,7 @@ export interface MeshDeps {
   readonly clock: Clock
   readonly pool: Pick<LinkPool, 'keep' | 'release' | 'forget'>
   readonly links: Pick<RaftLinks, 'learn'>
-  view(): View
+  view(): StoreView
   /** The recorded managers that are worth dialling. */
   managers(): readonly { readonly id: string; readonly address: string }[]
   /** The managers learned when joining. Used until the tables list any. */

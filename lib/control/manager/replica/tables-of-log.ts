@@ -1,7 +1,7 @@
 import type { Clock } from '../../../base/clock.js'
 import type { Random } from '../../../base/random.js'
 import { LogSealing, RecordSealer, type RecordSealing } from '../../../protocol/security/index.js'
-import { Store, type View } from '../../../protocol/store/index.js'
+import { Store, type StoreView } from '../../../protocol/store/index.js'
 import { alignMachine } from '../../../raft/runner/index.js'
 import { readLog } from '../../../raft/wal/index.js'
 import { EncryptedMachine } from './encrypted-machine.js'
@@ -16,7 +16,7 @@ export interface TablesOfLogOptions {
  * The tables of a stopped manager once every entry of its log counts as committed, as after a recovery. Changes nothing on disk.
  * @throws {SkeinError} ERR_SKEIN_CORRUPT; or the error of the file system when a file cannot be read
  */
-export async function tablesOfLog(dir: string, { sealing, clock, random }: TablesOfLogOptions): Promise<View> {
+export async function tablesOfLog(dir: string, { sealing, clock, random }: TablesOfLogOptions): Promise<StoreView> {
   const { contents, disk } = await readLog(dir)
   const { hardState, snapshot, entries } = contents
   const commit = entries.at(-1)?.index ?? snapshot?.index ?? 0

@@ -1,5 +1,5 @@
 /** Turns recommendations into a count: at once upwards, and downwards only after `downAfterMs`. Pure. */
-import { type Autoscale, type Autoscaled, autoscaleDefaults, type ScalingObstacle } from '../../../model/spec/autoscale.js'
+import { type Autoscale, type AutoscaleRecord, autoscaleDefaults, type ScalingObstacle } from '../../../model/spec/autoscale.js'
 import type { Resources } from '../../../model/spec/resources.js'
 import { type QueueBacklog, type Recommendation, recommendReplicas, type ServiceLoad } from './recommend.js'
 
@@ -7,7 +7,7 @@ import { type QueueBacklog, type Recommendation, recommendReplicas, type Service
 export interface ScalableService {
   readonly name: string
   readonly autoscale: Autoscale
-  readonly count: Autoscaled
+  readonly count: AutoscaleRecord
   readonly reserve: Resources
   readonly backlog?: QueueBacklog | undefined
   readonly running: number
@@ -120,7 +120,7 @@ export function decideCount(
 }
 
 /** The present count is the first recommendation of a new leader, and of a service that was woken. */
-function historyAt(was: ScalingHistory | undefined, { replicas, obstacle }: Autoscaled, nowMs: number): ScalingHistory {
+function historyAt(was: ScalingHistory | undefined, { replicas, obstacle }: AutoscaleRecord, nowMs: number): ScalingHistory {
   if (was !== undefined && was.replicas > 0)
     return replicas === was.replicas ? was : { ...was, replicas, cpuHighSinceMs: undefined }
   const [peaks, found] = [[{ replicas, reason: '', atMs: nowMs }], { text: obstacle?.text, sinceMs: nowMs }]

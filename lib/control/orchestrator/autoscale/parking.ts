@@ -9,7 +9,7 @@ import type { Task } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { lastRunOf } from '../../../protocol/store/resources/volume/queries.js'
 import { returnsToItsNode } from '../../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { RolloutContext } from '../rollout/context.js'
 import { slotsOf } from '../slots.js'
 import type { SlotState } from '../update.js'
@@ -39,7 +39,7 @@ export function parkingOps({ view, service, spec }: RolloutContext, surplus: rea
 }
 
 /** A backup has no tasks, so it parks the slots with data unless they count up from 1. The same slots then return. */
-export function parkedForBackup(view: View, service: Service): Service {
+export function parkedForBackup(view: StoreView, service: Service): Service {
   const { id, parked = [] } = service
   const spec = view.spec(id, service.specVersion)
   if (!spec || spec.mode.isGlobal || spec.mode.job || !hasSlotData(service, spec) || levelOf(view.cluster) < 6) return service

@@ -4,7 +4,7 @@
  */
 import { type Autoscale, type AutoscaleQueue, autoscaleDefaults } from '../../../model/spec/autoscale.js'
 import type { Resources } from '../../../model/spec/resources.js'
-import type { Sum, UsageRow } from '../../../model/tasks/usage.js'
+import type { UsageRow, UsageSum } from '../../../model/tasks/usage.js'
 
 /** The fresh metrics of one service. */
 export interface ServiceLoad extends Pick<UsageRow, 'cpus' | 'memoryBytes' | 'metric' | 'metricFault'> {
@@ -107,7 +107,7 @@ interface Goal extends Pick<Recommendation, 'target'> {
 /** Tasks without a metric count as idle for growth, and forbid shrinking. */
 function byTasks(
   { replicas, running }: ScalingInput,
-  sum: Sum | undefined,
+  sum: UsageSum | undefined,
   { target, label, value, unit, fault }: Goal,
 ): Recommendation {
   const { total = 0, tasks = 0 } = sum ?? {}
@@ -125,7 +125,7 @@ function byTasks(
   }
 }
 
-function inPercent(sum: Sum | undefined, reserved: number): Sum | undefined {
+function inPercent(sum: UsageSum | undefined, reserved: number): UsageSum | undefined {
   return sum && { total: (100 * sum.total) / reserved, tasks: sum.tasks }
 }
 

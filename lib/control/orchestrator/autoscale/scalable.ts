@@ -13,7 +13,7 @@ import { admitService } from '../../../protocol/store/resources/namespace/admit.
 import { backlogOf } from '../../../protocol/store/resources/queue/queries.js'
 import { startsLeft } from '../../../protocol/store/resources/queue/rate.js'
 import { withReplicas } from '../../../protocol/store/resources/service/autoscale.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { policyOf } from '../rollout/policy.js'
 import { evaluateStops } from '../stops/evaluate-stops.js'
 import { TaskRanking, taskTier } from '../stops/task-ranking.js'
@@ -31,7 +31,7 @@ export const surgeMs = 10_000
 
 /** @param nowMs The leader's time. @param wakeBlocker See `wakeBlockerOf`. */
 export function scalableOf(
-  view: View,
+  view: StoreView,
   service: Service,
   nowMs: number,
   wakeBlocker: string | undefined,
@@ -96,7 +96,7 @@ function lacksStandIn(ranking: TaskRanking, nowMs: number): boolean {
   return isSlow && tasks.every((task) => ranking.of(task) < taskTier.onTrial)
 }
 
-function backlogIn({ queues }: View, key: string, nowMs: number): QueueBacklog {
+function backlogIn({ queues }: StoreView, key: string, nowMs: number): QueueBacklog {
   const [record, jobs] = [queues.record(key), backlogOf(queues, key)]
   const { completed = 0, failed = 0, settings } = record ?? {}
   const withinRate = record === undefined ? jobs : queues.index(key).count('active') + Math.max(1, startsLeft(record, nowMs))
@@ -104,7 +104,7 @@ function backlogIn({ queues }: View, key: string, nowMs: number): QueueBacklog {
 }
 
 /** The proxy of an earlier release would answer 503 for a sleeping service. */
-export function wakeBlockerOf(view: View): string | undefined {
+export function wakeBlockerOf(view: StoreView): string | undefined {
   for (const node of view.nodes())
     if (node.state !== 'down' && nodeLevelOf(node, 5) < 5)
       return `node ${node.name} runs an earlier release, which wakes no service; upgrade it`

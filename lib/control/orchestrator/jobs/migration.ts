@@ -1,9 +1,9 @@
 /** A migration that has started runs to its end, and the next run waits for it. Pure. */
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
-import { rank, type Task } from '../../../model/tasks/task.js'
+import { type Task, taskStateRank } from '../../../model/tasks/task.js'
 import { isMigration } from '../../../protocol/store/resources/service/migrations.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { isSameProgram } from '../program.js'
 import { ableTasks } from '../slots.js'
 
@@ -14,7 +14,7 @@ interface PreviousRun {
 }
 
 /** The started tasks of an earlier version that the job's next run waits for. An explicit restart waits for none. */
-export function runningMigrationOf(view: View, job: Service, spec: ResolvedServiceSpec): PreviousRun | undefined {
+export function runningMigrationOf(view: StoreView, job: Service, spec: ResolvedServiceSpec): PreviousRun | undefined {
   if (spec.restart.when === 'any' || spec.mode.schedule !== undefined || job.restartedVersion === job.specVersion)
     return undefined
   const earlier = [...view.taskCounts(job.id).cohorts.keys()].filter((version) => !isSameProgram(view, job, spec, version))
@@ -29,8 +29,8 @@ export function runningMigrationOf(view: View, job: Service, spec: ResolvedServi
 }
 
 /** A task that was told to run may have started, although its node has not reported that yet. */
-export function startedTasksOf(view: View, { id }: Service): readonly Task[] {
+export function startedTasksOf(view: StoreView, { id }: Service): readonly Task[] {
   return ableTasks(view, [...view.tasksOfService(id)]).filter(
-    ({ desired, observed }) => desired === 'running' && rank(observed) >= rank('ready'),
+    ({ desired, observed }) => desired === 'running' && taskStateRank(observed) >= taskStateRank('ready'),
   )
 }

@@ -3,7 +3,7 @@
 import { earlier } from '../../../base/clock.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { fencedUntilMs, type NodeSilence } from '../fencing.js'
 import { startAfterQuarantine } from '../fill.js'
 import { emptyStep, inSteps, type PlanStep, TaskChanges } from '../plan.js'
@@ -15,7 +15,7 @@ import { runningMigrationOf } from './migration.js'
 import { isSkipped, nextSlots, readRun, type ServiceRun, settledRunOf } from './run.js'
 
 /** The last step carries all operations, as in `planService`. */
-export function* planJob(view: View, job: Service, nowMs: number, silence: NodeSilence): Generator<PlanStep, void> {
+export function* planJob(view: StoreView, job: Service, nowMs: number, silence: NodeSilence): Generator<PlanStep, void> {
   if (settledRunOf(view, job) !== undefined) return yield emptyStep
   const changes = new TaskChanges()
   const run = yield* readRun(view, job, nowMs)
@@ -41,7 +41,7 @@ export function* planJob(view: View, job: Service, nowMs: number, silence: NodeS
 }
 
 /** The slots that begin with this plan. Two runs never overlap, so the tasks of an earlier run must end first. */
-function beginning(view: View, run: ServiceRun): readonly SlotState[] {
+function beginning(view: StoreView, run: ServiceRun): readonly SlotState[] {
   const slotStates = nextSlots(run)
   const mayStillRun = (task: Task): boolean => task.node !== undefined && !isOver(task) && !nodeIsGone(view, task)
   if (slotStates.length === 0 || isSkipped(run.service) || run.waiting.some(({ slot }) => slot.tasks.some(mayStillRun))) return []
@@ -52,7 +52,7 @@ function beginning(view: View, run: ServiceRun): readonly SlotState[] {
 }
 
 /** A replacement is dropped if the original task turns out to have finished while its node was unreachable. */
-function closeSlot(view: View, last: Task, changes: TaskChanges): void {
+function closeSlot(view: StoreView, last: Task, changes: TaskChanges): void {
   for (const task of view.tasksOfSlot(last.service, last.slot)) {
     if (!isMeantToRun(task)) continue
     if (task.generation > last.generation) changes.remove(task)
@@ -61,7 +61,7 @@ function closeSlot(view: View, last: Task, changes: TaskChanges): void {
 }
 
 /** A task on a down node may still finish the work, so it is stopped only once its replacement runs. */
-function stopReplaced(view: View, { slot, occupancy }: SlotState, changes: TaskChanges): void {
+function stopReplaced(view: StoreView, { slot, occupancy }: SlotState, changes: TaskChanges): void {
   const present = occupancy.state === 'filled' ? occupancy.task : undefined
   for (const task of slot.tasks) {
     if (task === present || !isMeantToRun(task)) continue
@@ -72,7 +72,7 @@ function stopReplaced(view: View, { slot, occupancy }: SlotState, changes: TaskC
 
 /** Creates or starts the slot's task. Returns when to check again. */
 function advance(
-  view: View,
+  view: StoreView,
   slotState: SlotState,
   changes: TaskChanges,
   nowMs: number,

@@ -4,7 +4,7 @@ import { levelOf } from '../../../model/level.js'
 import { isOneOff, oneOffLabel, preDeployLabels } from '../../../model/spec/one-off.js'
 import type { Service } from '../../../model/spec/service.js'
 import { isPaused } from '../../../protocol/store/resources/cluster/rebuild.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { emptyStep, type PlanStep } from '../plan.js'
 import { isAwaited, overdueStep } from './pre-deploy.js'
 import { outcomeOf, readRun, runOf } from './run.js'
@@ -14,7 +14,7 @@ import { type ScheduleTime, scheduleStep } from './schedule.js'
 /** The output of a one-off job that its caller did not remove can be read for this long after its end. */
 export const oneOffRetentionMs = 10 * 60_000
 
-export function* planJobRuns(view: View, instant: ScheduleTime): Generator<PlanStep, void> {
+export function* planJobRuns(view: StoreView, instant: ScheduleTime): Generator<PlanStep, void> {
   for (const { id } of [...view.services()].filter(({ spec }) => spec.mode?.job !== undefined)) {
     const job = view.service(id)
     if (job === undefined || isPaused(view, job)) continue
@@ -32,7 +32,7 @@ export function* planJobRuns(view: View, instant: ScheduleTime): Generator<PlanS
 }
 
 /** A failed job stays while its service is at the same version, because the service would otherwise start the job again. */
-function preDeployStep(view: View, job: Service, parent: Service | undefined, nowMs: number): PlanStep {
+function preDeployStep(view: StoreView, job: Service, parent: Service | undefined, nowMs: number): PlanStep {
   if (parent === undefined) return removal(job)
   const overdue = overdueStep(view, job, nowMs)
   if (overdue !== undefined) return overdue
@@ -41,7 +41,7 @@ function preDeployStep(view: View, job: Service, parent: Service | undefined, no
   return runOf(view, job)?.failed.length ? expiryStep(view, job, nowMs) : removal(job)
 }
 
-function expiryStep(view: View, job: Service, nowMs: number): PlanStep {
+function expiryStep(view: StoreView, job: Service, nowMs: number): PlanStep {
   const run = runOf(view, job)
   const outcome = run && outcomeOf(run)
   if (outcome === undefined || outcome.state === 'running') return emptyStep

@@ -9,12 +9,12 @@ import type { PreDeploy } from '../../../model/spec/order.js'
 import type { Service } from '../../../model/spec/service.js'
 import { specFields } from '../../../model/spec/spec-fields.js'
 import { cancellationOf, type RunRecord } from '../../../model/tasks/job-run.js'
-import { isTerminal, rank } from '../../../model/tasks/task.js'
+import { isTerminal, taskStateRank } from '../../../model/tasks/task.js'
 import { taskStatus, taskText } from '../../../model/tasks/task-status.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { preDeployJobOf } from '../../../protocol/store/resources/service/migrations.js'
 import { resolveIn } from '../../../protocol/store/resources/service/ops.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { PlanStep } from '../plan.js'
 import type { StartGate } from '../start-condition-state.js'
 import { isMeantToRun } from '../task-predicates.js'
@@ -28,13 +28,13 @@ export function isAwaited(job: Service, service: Service): boolean {
 }
 
 /** The record of the cancellation, if a stop has interrupted the command of the service's current version. */
-export function cancelledPreDeployOf(view: View, service: Service): RunRecord | undefined {
+export function cancelledPreDeployOf(view: StoreView, service: Service): RunRecord | undefined {
   const job = service.spec.preDeploy && preDeployJobOf(view, service)
   return job && isAwaited(job, service) ? cancellationOf(job) : undefined
 }
 
 /** Closed until the command has succeeded for the current version. */
-export function preDeployGate(view: View, service: Service): StartGate {
+export function preDeployGate(view: StoreView, service: Service): StartGate {
   const { id, specVersion, preDeployedVersion, spec } = service
   if (spec.preDeploy === undefined || preDeployedVersion === specVersion) return { state: 'open' }
   const reason = `waits for its pre-deploy task ${preDeployNameOf(service)}`
@@ -60,9 +60,10 @@ export function preDeployGate(view: View, service: Service): StartGate {
 }
 
 /** Fails the job's task when its time is over. Undefined if no task has started and still runs. */
-export function overdueStep(view: View, job: Service, nowMs: number): PlanStep | undefined {
+export function overdueStep(view: StoreView, job: Service, nowMs: number): PlanStep | undefined {
   const task = [...view.tasksOfService(job.id)].findLast(isMeantToRun)
-  if (task === undefined || rank(task.observed) < rank('starting') || isTerminal(task.observed)) return undefined
+  if (task === undefined || taskStateRank(task.observed) < taskStateRank('starting') || isTerminal(task.observed))
+    return undefined
   const timeoutMs = Number(job.spec.labels?.[preDeployLabels.timeoutMs]) || timeoutDefaultMs
   if (nowMs < task.observedAtMs + timeoutMs) return { ops: [], wakeAtMs: task.observedAtMs + timeoutMs }
   const status = taskStatus({ code: 'timed-out', detail: `did not end within ${timeoutMs} ms (preDeploy.timeoutMs)` })
@@ -71,7 +72,7 @@ export function overdueStep(view: View, job: Service, nowMs: number): PlanStep |
 
 /** Checks everything that the store would refuse, because a refused plan holds up all other services. */
 function creation(
-  view: View,
+  view: StoreView,
   service: Service,
   { command, env, timeoutMs = timeoutDefaultMs }: PreDeploy,
   reason: string,

@@ -1,17 +1,17 @@
 /** Keeps the records of a job's runs in step with its tasks, and ends a run at its deadline. Needs level 5. Pure. */
 
-import { clipped } from '../../../model/event.js'
+import { truncateEventText } from '../../../model/event.js'
 import type { Service } from '../../../model/spec/service.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { JobOp } from '../../../protocol/store/resources/service/job-ops.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { emptyStep, type PlanStep } from '../plan.js'
 import { runningMigrationOf } from './migration.js'
 import { isSkipped, outcomeOf, type ServiceRun } from './run.js'
 
 type Recorded = Extract<JobOp, { op: 'job.record' }>['run']
 
-export function historyStep(view: View, job: Service, run: ServiceRun | undefined, nowMs: number): PlanStep {
+export function historyStep(view: StoreView, job: Service, run: ServiceRun | undefined, nowMs: number): PlanStep {
   // The next run, and its deadline, begin only after the migration that it waits for.
   if (run === undefined || runningMigrationOf(view, job, run.spec) !== undefined) return emptyStep
   const closed = closingOfEarlier(view, job, run, nowMs)
@@ -22,7 +22,7 @@ export function historyStep(view: View, job: Service, run: ServiceRun | undefine
 }
 
 /** The end of an earlier version's run that was allowed to finish, or that no new run replaces. */
-function closingOfEarlier(view: View, job: Service, run: ServiceRun, nowMs: number): Recorded | undefined {
+function closingOfEarlier(view: StoreView, job: Service, run: ServiceRun, nowMs: number): Recorded | undefined {
   const { state, specVersion = 0, startedAtMs = 0 } = job.runs?.at(-1) ?? {}
   if (state !== 'running' || specVersion === run.service.specVersion) return undefined
   const lasts = run.waiting.map(({ slot }) => slot.tasks.at(-1)).filter((task) => task?.specVersion === specVersion)
@@ -30,7 +30,7 @@ function closingOfEarlier(view: View, job: Service, run: ServiceRun, nowMs: numb
   if (lasts.filter((task) => task?.observed === 'complete').length === wanted) return { specVersion, state: 'succeeded' }
   const failed = lasts.find((task) => task?.observed === 'failed')
   if (failed !== undefined)
-    return { specVersion, state: 'failed', why: clipped(taskText(failed)), exitCode: failed.exitCode || 1 }
+    return { specVersion, state: 'failed', why: truncateEventText(taskText(failed)), exitCode: failed.exitCode || 1 }
   const deadlineMs = view.spec(job.id, specVersion)?.mode.deadlineMs
   if (deadlineMs !== undefined && nowMs >= startedAtMs + deadlineMs) return { specVersion, ...timedOut(deadlineMs) }
   return isSkipped(job) ? { specVersion, state: 'stopped', why: 'its stack was rolled back' } : undefined
@@ -47,7 +47,7 @@ function currentStep(job: Service, run: ServiceRun, nowMs: number): PlanStep {
   const isOpen = last?.state === 'running' && last.specVersion === specVersion
   if (outcome.state !== 'running') {
     const { state } = outcome
-    const end = state === 'failed' ? { state, why: clipped(outcome.reason), exitCode: outcome.exitCode } : { state }
+    const end = state === 'failed' ? { state, why: truncateEventText(outcome.reason), exitCode: outcome.exitCode } : { state }
     if (isOpen) return record(end)
     // The run may have begun below level 5, or may have ended between two passes.
     const isUnrecorded =

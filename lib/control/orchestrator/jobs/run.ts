@@ -8,7 +8,7 @@ import { cancellationOf, type RunRecord } from '../../../model/tasks/job-run.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { TaskCounts } from '../../../protocol/store/resources/task/task-counts.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { globalSlots } from '../global.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { isSameProgram } from '../program.js'
@@ -45,7 +45,7 @@ export type RunOutcome =
  * A scheduled job follows the version with which its last run began, so an update takes effect at the next run. Every other
  * service follows its current version. Undefined before a scheduled job's first run.
  */
-export function runVersionOf(view: View, service: Service): RunVersion | undefined {
+export function runVersionOf(view: StoreView, service: Service): RunVersion | undefined {
   const specVersion = service.spec.mode?.schedule === undefined ? service.specVersion : (service.restartedVersion ?? 0)
   const spec = view.spec(service.id, specVersion)
   return spec && { service: specVersion === service.specVersion ? service : { ...service, specVersion }, spec }
@@ -65,19 +65,19 @@ export function isSkipped({ reverted, specVersion }: Service): boolean {
 const settledRuns = new WeakMap<TaskCounts, { readonly job: Service; readonly revision: number; readonly run: ServiceRun }>()
 
 /** A run that has succeeded and needs no more planning. It is not read again until the job or one of its tasks changes. */
-export function settledRunOf(view: View, job: Service): ServiceRun | undefined {
+export function settledRunOf(view: StoreView, job: Service): ServiceRun | undefined {
   const taskCounts = view.taskCounts(job.id)
   const known = settledRuns.get(taskCounts)
   return known?.job === job && known.revision === taskCounts.revision ? known.run : undefined
 }
 
-export function runOf(view: View, job: Service): ServiceRun | undefined {
+export function runOf(view: StoreView, job: Service): ServiceRun | undefined {
   const steps = readRun(view, job, 0)
   for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value
 }
 
 /** Reads in steps, so that a large job does not block the event loop. @param nowMs Affects only when retries start. */
-export function* readRun(view: View, job: Service, nowMs: number): Generator<PlanStep, ServiceRun | undefined> {
+export function* readRun(view: StoreView, job: Service, nowMs: number): Generator<PlanStep, ServiceRun | undefined> {
   const settled = settledRunOf(view, job)
   if (settled !== undefined) return settled
   const version = runVersionOf(view, job)
@@ -98,7 +98,7 @@ function isSettled({ spec: { mode }, succeeded, surplus }: ServiceRun, all: read
   return !all.some(({ slot }) => slot.tasks.some(isMeantToRun))
 }
 
-function sortedRun(view: View, version: RunVersion, all: readonly SlotState[]): ServiceRun {
+function sortedRun(view: StoreView, version: RunVersion, all: readonly SlotState[]): ServiceRun {
   const { spec } = version
   const { slotStates, surplus } = spec.mode.isGlobal ? globalSlots(view, spec, all) : numberedSlots(spec, all)
   // A global job's slot on a drained node is not among `slotStates`, but its task may still finish.
@@ -137,7 +137,7 @@ export function nextSlots({ spec: { mode }, waiting, active, failed, overdue }: 
   return waiting.slice(0, Math.max(0, (mode.job?.parallel ?? mode.replicas) - active.length))
 }
 
-function hasBegun(view: View, { service, spec }: RunVersion, { occupancy }: SlotState): boolean {
+function hasBegun(view: StoreView, { service, spec }: RunVersion, { occupancy }: SlotState): boolean {
   if (occupancy.state === 'vacant') return false
   const task = occupancy.state === 'filled' ? occupancy.task : occupancy.last
   if (task.specVersion === service.specVersion) return true

@@ -9,7 +9,7 @@ import { levelOf } from '../../../model/level.js'
 import type { ResolvedSchedule } from '../../../model/spec/mode.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Op } from '../../../protocol/store/command.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { emptyStep, type PlanStep } from '../plan.js'
 import { outcomeOf, type ServiceRun } from './run.js'
 
@@ -31,7 +31,7 @@ export function onWallClock(atMs: number, { nowMs, wallMs }: ScheduleTime): numb
 }
 
 /** All times that passed without a leader make one run, which serves the latest of them. */
-export function scheduleStep(view: View, job: Service, run: ServiceRun | undefined, instant: ScheduleTime): PlanStep {
+export function scheduleStep(view: StoreView, job: Service, run: ServiceRun | undefined, instant: ScheduleTime): PlanStep {
   const [{ id, specVersion, updatedAtMs, runs = [] }, { nowMs, wallMs }] = [job, instant]
   const schedule = view.spec(id, specVersion)?.mode.schedule
   if (schedule === undefined) return emptyStep
@@ -73,7 +73,10 @@ function servedUntilMs({ scheduledAtMs = 0, runs = [] }: Service, instant: Sched
 }
 
 /** The next time of a schedule that was neither served nor skipped. Undefined without a schedule, and while it is suspended. */
-export function upcomingMs(view: View, { id, specVersion, updatedAtMs, scheduledAtMs = 0, runs }: Service): number | undefined {
+export function upcomingMs(
+  view: StoreView,
+  { id, specVersion, updatedAtMs, scheduledAtMs = 0, runs }: Service,
+): number | undefined {
   const schedule = view.spec(id, specVersion)?.mode.schedule
   if (schedule === undefined || schedule.suspended) return undefined
   // The time of an update may be ahead of the wall clock, so a later run takes its place.

@@ -4,7 +4,7 @@ import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.j
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import { claimsOfTask } from '../../../model/traffic/port.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { hasSlotData } from '../autoscale/parking.js'
 import { movesAllowed, orderAcrossNodes, policyOf, type RolloutPolicy } from '../rollout/policy.js'
 import { TaskFreshness } from '../update.js'
@@ -24,7 +24,7 @@ export interface RebalanceLimits {
 /** A wave is one command, and is kept in the service's record. More moves would make both large. */
 const waveMax = 250
 
-export function paceOf(view: View, service: Service, spec: ResolvedServiceSpec): RebalanceLimits {
+export function paceOf(view: StoreView, service: Service, spec: ResolvedServiceSpec): RebalanceLimits {
   const policy = { ...policyOf(view, service, spec), order: orderAcrossNodes(service, spec) }
   let serving = 0
   for (const { node, steady } of sharesOf(view.taskCounts(service.id)))
@@ -33,7 +33,7 @@ export function paceOf(view: View, service: Service, spec: ResolvedServiceSpec):
   return { policy, width: Math.min(waveMax, movesAllowed(policy, counts)) }
 }
 
-export function rebalanceBlocker(view: View, service: Service, spec: ResolvedServiceSpec): RebalanceBlocker | undefined {
+export function rebalanceBlocker(view: StoreView, service: Service, spec: ResolvedServiceSpec): RebalanceBlocker | undefined {
   const pin = service.stopped ? 'it is stopped' : pinOf(service, spec)
   if (pin !== undefined) return { kind: 'pinned', reason: pin }
   const shares = [...sharesOf(view.taskCounts(service.id))].filter(({ node }) => view.node(node)?.state !== 'down')

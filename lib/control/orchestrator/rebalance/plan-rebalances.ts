@@ -10,8 +10,8 @@ import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.j
 import type { RebalancePlan, RebalanceRecord } from '../../../model/tasks/rebalance.js'
 import { instantReports } from '../../../model/tasks/reports.js'
 import type { Op } from '../../../protocol/store/command.js'
-import type { View } from '../../../protocol/store/view.js'
-import { Mover } from '../../../scheduler/index.js'
+import type { StoreView } from '../../../protocol/store/view.js'
+import { TaskMover } from '../../../scheduler/index.js'
 import { emptyStep, type PlanStep } from '../plan.js'
 import { TaskRanking } from '../stops/task-ranking.js'
 import { paceOf, rebalanceBlocker } from './blockers.js'
@@ -24,16 +24,21 @@ const retryAfterMs = 10 * 60_000
 const listedMax = 1_000
 
 interface Pass {
-  readonly view: View
+  readonly view: StoreView
   readonly nowMs: number
-  readonly mover: Mover
+  readonly mover: TaskMover
   unsettled(): ReadonlyMap<string, number>
 }
 
 /** Must follow the placement of pending tasks, which have the first claim to free capacity. */
-export function* planRebalances(view: View, nowMs: number): Generator<PlanStep, void> {
+export function* planRebalances(view: StoreView, nowMs: number): Generator<PlanStep, void> {
   let unsettled: ReadonlyMap<string, number> | undefined
-  const pass: Pass = { view, nowMs, mover: new Mover(view, nowMs), unsettled: () => (unsettled ??= unsettledNodes(view, nowMs)) }
+  const pass: Pass = {
+    view,
+    nowMs,
+    mover: new TaskMover(view, nowMs),
+    unsettled: () => (unsettled ??= unsettledNodes(view, nowMs)),
+  }
   const concerned = [...view.services()].filter(
     ({ spec, rebalance }) => spec.placement?.rebalance || rebalance?.state === 'moving',
   )
@@ -90,7 +95,7 @@ function advance(pass: Pass, service: Service, spec: ResolvedServiceSpec, record
 }
 
 /** What a requested rebalance would do now. */
-export function rebalancePlanOf(view: View, service: Service, nowMs: number): RebalancePlan {
+export function rebalancePlanOf(view: StoreView, service: Service, nowMs: number): RebalancePlan {
   const spec = view.spec(service.id, service.specVersion) as ResolvedServiceSpec
   const { name } = spec
   const { order } = paceOf(view, service, spec).policy
@@ -101,14 +106,14 @@ export function rebalancePlanOf(view: View, service: Service, nowMs: number): Re
   const why = rebalanceBlocker(view, service, spec)?.reason
   if (why !== undefined) return { name, count: 0, moves: [], order, why }
   const { worthOf } = new TaskRanking(view, service, nowMs, instantReports)
-  const { count, moves } = new Mover(view, nowMs).movesFor(service, spec, { most: listedMax, worthOf })
+  const { count, moves } = new TaskMover(view, nowMs).movesFor(service, spec, { most: listedMax, worthOf })
   const nameOf = (node = ''): string => view.node(node)?.name ?? node
   const listed = moves.map(({ task, node }) => ({ task: `${name}.${task.slot}`, from: nameOf(task.node), to: nameOf(node) }))
   return { name, count, moves: listed, order }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the tasks could move, but not now */
-export function rejectBusyRebalance(view: View, service: Service): void {
+export function rejectBusyRebalance(view: StoreView, service: Service): void {
   const blocker = rebalanceBlocker(view, service, view.spec(service.id, service.specVersion) as ResolvedServiceSpec)
   if (blocker === undefined || blocker.kind === 'pinned' || service.rebalance?.state === 'moving') return
   const hint = blocker.kind === 'budget' ? 'lower it, or add replicas' : 'try again afterwards'

@@ -1,6 +1,6 @@
 /** Decides when a node that has joined or returned may get tasks by `placement.rebalance`. Pure. */
 import { defaultNamespace } from '../../../model/tenants/namespace.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 /**
  * How long a node must be ready, and a service unchanged. A shorter time moves tasks twice when several nodes arrive together. A
@@ -12,7 +12,7 @@ const lossesWithinMs = 3_600_000
 const lossFactor = 4
 
 /** The nodes that are not trusted yet, by id, each with the end of its wait. The losses are counted in the cluster's events. */
-export function unsettledNodes(view: View, nowMs: number): ReadonlyMap<string, number> {
+export function unsettledNodes(view: StoreView, nowMs: number): ReadonlyMap<string, number> {
   const recent = [...view.nodes()].filter(({ state, stateAtMs }) => state === 'ready' && nowMs < stateAtMs + lossesWithinMs)
   const losses = new Map<string, number[]>()
   for (const { kind, action, name, atMs } of recent.length === 0 ? [] : view.events.valuesIn(defaultNamespace))

@@ -5,7 +5,7 @@ import { isFailing } from '../../../model/spec/health.js'
 import type { RebalanceRecord } from '../../../model/tasks/rebalance.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { silentPreparingMs } from '../rollout/failure.js'
 import { type RolloutPolicy, timeToHealthMs } from '../rollout/policy.js'
@@ -21,7 +21,7 @@ export interface RebalanceWave {
   wakeAtMs: number | undefined
 }
 
-export function waveOf(view: View, { moves }: RebalanceRecord, policy: RolloutPolicy, nowMs: number): RebalanceWave {
+export function waveOf(view: StoreView, { moves }: RebalanceRecord, policy: RolloutPolicy, nowMs: number): RebalanceWave {
   const wave: RebalanceWave = { isOver: true, moved: 0, failure: undefined, overdue: [], wakeAtMs: undefined }
   for (const move of moves) {
     const [from, to] = [view.task(move.from), view.task(move.to)]

@@ -7,14 +7,14 @@ import { restoresGood } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
 import type { TaskPort } from '../../../model/traffic/port.js'
 import type { Op } from '../../../protocol/store/command.js'
-import type { View } from '../../../protocol/store/index.js'
+import type { StoreView } from '../../../protocol/store/index.js'
 import { portWaitOf, routedIn } from '../../../protocol/store/resources/service/port-wait.js'
 import { ableTasks } from '../slots.js'
 import { isServing } from '../task-predicates.js'
 import { isCurrent } from '../update.js'
 
 /** The ports on which the successor has yet to accept. Empty unless it has the program of the task that it relieves. */
-export function awaitedPortsOf(view: View, service: Service, task: Task, successor: Task): readonly TaskPort[] {
+export function awaitedPortsOf(view: StoreView, service: Service, task: Task, successor: Task): readonly TaskPort[] {
   if (levelOf(view.cluster) < 6 || service.spec.update?.skipPortCheck || service.arrived?.includes(successor.handle)) return []
   if (task.specVersion !== successor.specVersion && !isCurrent(view, task)) return []
   // A version that has never accepted has no clients to lose.
@@ -29,7 +29,7 @@ export interface ArrivingTask {
 }
 
 /** The moved tasks that the leader has to probe. */
-export function arrivalsOf(view: View, service: Service): readonly ArrivingTask[] {
+export function arrivalsOf(view: StoreView, service: Service): readonly ArrivingTask[] {
   if (service.spec.routes === undefined) return []
   return [...view.taskCounts(service.id).eventful].flatMap((slot) => {
     const [first, task] = servingIn(view, service, slot)
@@ -39,12 +39,12 @@ export function arrivalsOf(view: View, service: Service): readonly ArrivingTask[
 }
 
 /** Adds these tasks to the record, and drops those that have taken over. */
-export function arrivalOps(view: View, service: Service, accepting: readonly Task[]): readonly Op[] {
+export function arrivalOps(view: StoreView, service: Service, accepting: readonly Task[]): readonly Op[] {
   if (accepting.length === 0) return []
   const waiting = service.arrived?.filter((handle) => servingIn(view, service, view.task(handle)?.slot ?? 0).length > 1) ?? []
   return [{ op: 'service.arrived', id: service.id, tasks: [...waiting, ...accepting.map(({ handle }) => handle)] }]
 }
 
-function servingIn(view: View, { id }: Service, slot: number): readonly Task[] {
+function servingIn(view: StoreView, { id }: Service, slot: number): readonly Task[] {
   return ableTasks(view, [...view.tasksOfSlot(id, slot)]).filter(isServing)
 }

@@ -1,7 +1,7 @@
 /** Copies single settings from later specs into the spec of an earlier version. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import { fieldOf, type Item, itemsOf } from '../../../model/spec/spec-settings.js'
+import { fieldOf, itemsOf, type SettingItem } from '../../../model/spec/spec-settings.js'
 import type { LastingChange } from '../../../model/tasks/rollout.js'
 
 export interface CarriedSetting extends LastingChange {
@@ -38,7 +38,7 @@ function mergedField({ spec, from, targets }: Merge, field: string, paths: reado
   const [items, later] = [itemsOf(spec, field), itemsOf(from, field)]
   const target = targetOptions[field]
   for (const [key = '', option] of paths) {
-    const [old, item] = [items.get(key), later.get(key)] as readonly (Item | undefined)[]
+    const [old, item] = [items.get(key), later.get(key)] as readonly (SettingItem | undefined)[]
     if (item === undefined) items.delete(key)
     else if (option !== undefined && old !== undefined) items.set(key, withKey(old, option, item[option]))
     else items.set(key, target && targets.has(item[target]) ? withKey(item, target, targets.get(item[target])) : item)
@@ -57,10 +57,10 @@ function mergedField({ spec, from, targets }: Merge, field: string, paths: reado
 function inOrderOf(spec: ServiceSpec, ports: ReadonlyMap<string, unknown>): readonly (readonly [string, unknown])[] {
   const old = [...itemsOf(spec, 'ports')]
   const positions = new Map<unknown, number>(
-    old.map(([key, port], index) => [ports.has(key) ? key : (port as Item).target, index]),
+    old.map(([key, port], index) => [ports.has(key) ? key : (port as SettingItem).target, index]),
   )
   const positionOf = ([key, port]: [string, unknown]): number =>
-    positions.get(key) ?? positions.get((port as Item).target) ?? old.length
+    positions.get(key) ?? positions.get((port as SettingItem).target) ?? old.length
   return [...ports].sort((a, b) => positionOf(a) - positionOf(b))
 }
 
@@ -69,11 +69,13 @@ function earlierTargets(spec: ServiceSpec, from: ServiceSpec, changes: readonly 
   const pairs = Object.entries(targetOptions).flatMap(([field, option]) => {
     const apart = new Set(changes.flatMap(({ path, madeVersion }) => (madeVersion && path[0] === field ? [path[1]] : [])))
     const targetsOf = (each: ServiceSpec) =>
-      new Set([...itemsOf(each, field)].flatMap(([key, item]) => (apart.has(key) ? [] : [(item as Item)[option]])))
+      new Set([...itemsOf(each, field)].flatMap(([key, item]) => (apart.has(key) ? [] : [(item as SettingItem)[option]])))
     const [before, after] = [targetsOf(spec), targetsOf(from)]
     const [gone, come] = [[...before].filter((each) => !after.has(each)), [...after].filter((each) => !before.has(each))]
     // A route that was pointed at another port of the earlier version shows no move.
-    const known = new Set([...itemsOf(spec, 'ports').values()].flatMap((port) => [(port as Item).name, (port as Item).target]))
+    const known = new Set(
+      [...itemsOf(spec, 'ports').values()].flatMap((port) => [(port as SettingItem).name, (port as SettingItem).target]),
+    )
     const moves = gone.length === come.length ? come.map((each, index) => [each, gone[index]] as const) : []
     return moves.filter(([each]) => !known.has(each))
   })

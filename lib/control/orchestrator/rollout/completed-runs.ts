@@ -6,12 +6,17 @@ import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import { isReverted } from '../../../model/tasks/rollout.js'
 import { isPeriodic, keptRunning, lastSuccessIn, runsOnce } from '../../../model/tasks/short-runs.js'
 import type { Task } from '../../../model/tasks/task.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { isSameProgram } from '../program.js'
 import { isMigrating } from '../task-predicates.js'
 
 /** True if the service is periodic, and the slot's last run was a success of the current template. */
-export function hasRunPeriodically(view: View, service: Service, spec: ResolvedServiceSpec, tasks: readonly Task[]): boolean {
+export function hasRunPeriodically(
+  view: StoreView,
+  service: Service,
+  spec: ResolvedServiceSpec,
+  tasks: readonly Task[],
+): boolean {
   const last = isPeriodic(service.spec) ? lastSuccessIn(tasks) : undefined
   return last !== undefined && isSameProgram(view, service, spec, last.specVersion)
 }
@@ -22,7 +27,7 @@ export function restoresSingleRun(service: Service): boolean {
 }
 
 /** The task that has already done the work of the restored version. An old migration must not run on a newer schema. */
-export function finishedBeforeRollback(view: View, service: Service, tasks: readonly Task[]): Task | undefined {
+export function finishedBeforeRollback(view: StoreView, service: Service, tasks: readonly Task[]): Task | undefined {
   if (!restoresSingleRun(service) || tasks.some((task) => isMigrating(view, task))) return undefined
   const finished = finishedRunOf(view, tasks, service.rollout?.rollback?.to ?? (service.rollout ?? service).specVersion)
   if (finished === undefined || modeOfService(service.spec) !== 'compose') return finished
@@ -31,7 +36,7 @@ export function finishedBeforeRollback(view: View, service: Service, tasks: read
 }
 
 /** The tasks that the functions above may need, however short the task history is. */
-export function runsToKeep(view: View, tasks: readonly Task[]): readonly (Task | undefined)[] {
+export function runsToKeep(view: StoreView, tasks: readonly Task[]): readonly (Task | undefined)[] {
   const service = view.service(tasks.find(({ observed }) => observed === 'complete')?.service ?? '')
   if (service === undefined || service.spec.mode?.job !== undefined) return []
   const restorable = [service, ...(service.kept ?? [])].map(({ specVersion }) => finishedRunOf(view, tasks, specVersion))
@@ -39,7 +44,7 @@ export function runsToKeep(view: View, tasks: readonly Task[]): readonly (Task |
 }
 
 /** The last task up to this version that had its template, if that task completed and was not to be restarted. */
-function finishedRunOf(view: View, tasks: readonly Task[], specVersion: number): Task | undefined {
+function finishedRunOf(view: StoreView, tasks: readonly Task[], specVersion: number): Task | undefined {
   const wanted = view.spec(tasks[0]?.service ?? '', specVersion)
   if (wanted?.restart.when !== 'none') return undefined
   const last = tasks.findLast((task) => {

@@ -2,23 +2,23 @@
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import type { OpenCanary } from '../../../model/tasks/canary.js'
-import type { Reports } from '../../../model/tasks/reports.js'
+import type { NodeReports } from '../../../model/tasks/reports.js'
 import type { PortWait } from '../../../protocol/store/resources/service/port-wait.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { StartGate } from '../start-condition-state.js'
 import type { TaskRanking } from '../stops/task-ranking.js'
 import type { TaskFreshness } from '../update.js'
 import type { RolloutPolicy } from './policy.js'
 
 export interface RolloutContext {
-  readonly view: View
+  readonly view: StoreView
   readonly service: Service
   readonly spec: ResolvedServiceSpec
   readonly nowMs: number
   readonly policy: RolloutPolicy
   readonly freshness: TaskFreshness
   readonly ranking: TaskRanking
-  readonly reports: Reports
+  readonly reports: NodeReports
   readonly gate: StartGate
   /** Set while a canary holds the rollout back. */
   readonly canary?: OpenCanary | undefined

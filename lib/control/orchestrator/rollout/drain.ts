@@ -7,10 +7,10 @@ import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { Service, ServiceSpec } from '../../../model/spec/service.js'
 import { defaultDrainTimeoutMs, stoppedNamesMax } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
-import { invalid } from '../../../model/validate.js'
+import { invalidSpecError } from '../../../model/validate.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { capacityFor } from '../../../scheduler/index.js'
 import type { PlanStep } from '../plan.js'
 import { isLingering, isMigrating, isNodeAway, isOfGlobalService, isServing } from '../task-predicates.js'
@@ -21,14 +21,14 @@ import { policyOf, policyOfSpec } from './policy.js'
  * @param by The requesting node, if a node drains itself. It may not prolong an operator's drain.
  * @param holdMs How long tasks run that no other node can take.
  */
-export function drainOps(view: View, node: Node, by: string | undefined, holdMs: number | undefined): readonly Op[] {
+export function drainOps(view: StoreView, node: Node, by: string | undefined, holdMs: number | undefined): readonly Op[] {
   if (levelOf(view.cluster) < 3) return []
   if (node.availability === 'drain' && (holdMs === undefined || by !== undefined)) return []
   return [{ op: 'node.drain', id: node.id, timeoutMs: holdMs ?? defaultDrainTimeoutMs, isHolding: holdMs !== undefined }]
 }
 
 /** Ends the drains whose time is over. Their nodes then count as lost, and the next plan stops the tasks that are left. */
-export function* planDrains(view: View, nowMs: number): Generator<PlanStep, void> {
+export function* planDrains(view: StoreView, nowMs: number): Generator<PlanStep, void> {
   for (const { id, drain } of [...view.nodes()]) {
     if (drain === undefined || drain.isExpired || ![...view.sharesOfNode(id)].some(({ meantToRun }) => meantToRun > 0)) continue
     const { untilMs } = drain
@@ -44,7 +44,7 @@ export function* planDrains(view: View, nowMs: number): Generator<PlanStep, void
 }
 
 /** Records on their nodes the tasks that a drain stops because no other node can take them. */
-export function strandedOps(view: View, tasks: readonly Task[]): readonly Op[] {
+export function strandedOps(view: StoreView, tasks: readonly Task[]): readonly Op[] {
   return [...new Set(tasks.map(({ node }) => node ?? ''))].flatMap((id): Op[] => {
     const drain = view.node(id)?.drain
     const stopped = namesOf(
@@ -55,7 +55,7 @@ export function strandedOps(view: View, tasks: readonly Task[]): readonly Op[] {
   })
 }
 
-function namesOf(view: View, tasks: readonly Task[]): readonly string[] {
+function namesOf(view: StoreView, tasks: readonly Task[]): readonly string[] {
   return tasks
     .slice(0, stoppedNamesMax)
     .map(
@@ -65,7 +65,7 @@ function namesOf(view: View, tasks: readonly Task[]): readonly string[] {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the drain would have to break the budget of a service */
-export function rejectDrainOverBudget(view: View, node: Node): void {
+export function rejectDrainOverBudget(view: StoreView, node: Node): void {
   if (node.state === 'down' || node.availability === 'drain') return
   for (const service of view.services()) {
     const { name, availability } = service.spec
@@ -78,7 +78,7 @@ export function rejectDrainOverBudget(view: View, node: Node): void {
 }
 
 /** The fewest tasks that run during the gentlest possible drain. Tasks on other drained nodes need capacity too. */
-function leastRunningInDrain(view: View, service: Service, drained: Node): number {
+function leastRunningInDrain(view: StoreView, service: Service, drained: Node): number {
   const spec = view.spec(service.id, service.specVersion)
   let [running, leaving] = [0, 0]
   for (const [id, count] of view.runningOfService(service.id)) {
@@ -101,7 +101,7 @@ function leastRunningInDrain(view: View, service: Service, drained: Node): numbe
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the update must stop running tasks first and the budget allows none to stop */
-export function rejectUpdateOverBudget(view: View, was: Service, spec: ServiceSpec): void {
+export function rejectUpdateOverBudget(view: StoreView, was: Service, spec: ServiceSpec): void {
   const minRunning = spec.availability?.minRunning ?? 0
   if (minRunning === 0 || view.runningOfService(was.id).size === 0 || isDeepStrictEqual(was.spec.task, spec.task)) return
   const { resolved } = resolveServiceSpec(spec, undefined, was.namespace)
@@ -110,5 +110,5 @@ export function rejectUpdateOverBudget(view: View, was: Service, spec: ServiceSp
   if (minRunning !== replicas) return
   if (policyOfSpec({ spec }, resolved).order === 'start-first') return
   const message = `lets none of the ${replicas} tasks stop, so a stop-first update cannot begin; expected at most ${replicas - 1}, or update.order start-first`
-  throw invalid('availability.minRunning', message, minRunning)
+  throw invalidSpecError('availability.minRunning', message, minRunning)
 }

@@ -15,21 +15,21 @@ import type { FoundService, IntendedService } from '../../../model/stacks/releas
 import { specOfStep } from '../../../model/stacks/step-specs.js'
 import { openCanaryOf } from '../../../model/tasks/canary.js'
 import type { DrainedService, ServicePlan } from '../../../model/tasks/service-plan.js'
-import { isTerminal, rank, type Task, type TaskState } from '../../../model/tasks/task.js'
+import { isTerminal, type Task, type TaskState, taskStateRank } from '../../../model/tasks/task.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { secretsOfRoutes } from '../../../model/traffic/http-route.js'
-import type { Handover } from '../../../model/traffic/served.js'
+import type { AddressHandover } from '../../../model/traffic/served.js'
 import { applyCommand } from '../../../protocol/store/apply.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { blobKey } from '../../../protocol/store/resources/blob/rows.js'
 import { foundIn } from '../../../protocol/store/resources/release/queries.js'
-import { decide } from '../../../protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../protocol/store/resources/service/decide.js'
 import { portWaitOf } from '../../../protocol/store/resources/service/port-wait.js'
 import { boundVolumesOfTask } from '../../../protocol/store/resources/volume/queries.js'
-import type { Row } from '../../../protocol/store/rows.js'
+import type { StoreRow } from '../../../protocol/store/rows.js'
 import { rejectionOf } from '../../../protocol/store/store.js'
 import { Tables } from '../../../protocol/store/tables.js'
-import type { Change } from '../../../protocol/store/watch/changes.js'
+import type { RecordChange } from '../../../protocol/store/watch/changes.js'
 import { type PlacementReport, placementSteps } from '../../../scheduler/index.js'
 import { chunksOf } from '../chunks.js'
 import { newDeploy } from '../new-try.js'
@@ -60,7 +60,7 @@ export interface DryRunOptions {
  * @throws {SkeinError} what the real change would be refused with, except for quotas
  */
 export function* dryRun(
-  rows: Iterable<Row>,
+  rows: Iterable<StoreRow>,
   specs: readonly ServiceSpec[],
   options: DryRunOptions,
 ): Generator<void, readonly ServicePlan[]> {
@@ -107,7 +107,7 @@ function* playRelease(
 
 /** Plans the drain of a node, one service after the other. Yields wherever the caller may pause. */
 export function* dryRunDrain(
-  rows: Iterable<Row>,
+  rows: Iterable<StoreRow>,
   node: Node,
   options: DryRunOptions,
 ): Generator<void, readonly DrainedService[]> {
@@ -131,7 +131,7 @@ class Stage {
     this.#nowMs = nowMs
   }
 
-  copy(row: Row): void {
+  copy(row: StoreRow): void {
     if (row.kind !== 'kv' && row.kind !== 'tenantKey' && row.kind !== 'request' && row.kind !== 'audit') this.#tables.write(row)
   }
 
@@ -181,7 +181,7 @@ class Stage {
       if (!tables.networkByName(name, this.#namespace)) tables.write({ kind: 'network', ...row(name, {}) })
   }
 
-  *play(spec: ServiceSpec, handover?: Handover): Generator<void, ServicePlan> {
+  *play(spec: ServiceSpec, handover?: AddressHandover): Generator<void, ServicePlan> {
     const tables = this.#tables
     const was = tables.serviceByName(spec.name, this.#namespace)
     const id = was?.id ?? this.#newId()
@@ -288,16 +288,16 @@ class Stage {
   /** The caller has evaluated the end state of all specs. The steps towards it may exceed the quotas. */
   #applyOverQuota(ops: readonly Op[]): void {
     const tables = this.#tables
-    const decided = decide(tables, ops)
+    const decided = resolveServiceOps(tables, ops)
     const tenant = this.#namespace === undefined ? undefined : tables.namespace(this.#namespace)
     if (tenant) tables.write({ kind: 'namespace', key: tenant.name, record: { ...tenant, quota: unbounded } })
     this.#apply(decided)
     if (tenant) tables.write({ kind: 'namespace', key: tenant.name, record: tenant })
   }
 
-  #apply(ops: readonly Op[]): readonly Change[] {
+  #apply(ops: readonly Op[]): readonly RecordChange[] {
     const index = this.#tables.version + 1
-    const command = { requestId: String(index), atMs: this.#nowMs, by: 'leader', ops: decide(this.#tables, ops) }
+    const command = { requestId: String(index), atMs: this.#nowMs, by: 'leader', ops: resolveServiceOps(this.#tables, ops) }
     const { outcome, changes } = applyCommand(this.#tables, command, index)
     if (!outcome.ok) throw rejectionOf(outcome)
     return changes
@@ -311,5 +311,5 @@ class Stage {
 function obedientState(task: Task): TaskState | undefined {
   if (task.node === undefined || isTerminal(task.observed)) return undefined
   if (!isMeantToRun(task)) return 'shutdown'
-  return rank(task.observed) < rank(task.desired) ? task.desired : undefined
+  return taskStateRank(task.observed) < taskStateRank(task.desired) ? task.desired : undefined
 }

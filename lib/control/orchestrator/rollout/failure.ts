@@ -7,7 +7,7 @@ import { isPeriodic, keptRunning } from '../../../model/tasks/short-runs.js'
 import { endedByNodeDeathOrStop, endedByOwnFault, type Task } from '../../../model/tasks/task.js'
 import { taskReason, taskText } from '../../../model/tasks/task-status.js'
 import { networkOutageEndMs } from '../../../protocol/store/resources/routed/tunnels.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { nextNode } from '../elsewhere.js'
 import { delayAfterDeathsMs } from '../node-death.js'
 import type { Slot } from '../slots.js'
@@ -99,7 +99,7 @@ export function deadlineOf({ view, policy, reports }: RolloutContext, rollout: R
 }
 
 /** A prepared task may have waited long for its predecessor to stop. That time is not its own. */
-function releasedAtMs(view: View, { service, slot }: Task): number {
+function releasedAtMs(view: StoreView, { service, slot }: Task): number {
   return Math.max(...Array.from(view.tasksOfSlot(service, slot), (each) => Math.max(each.observedAtMs, each.stopAtMs ?? 0)))
 }
 

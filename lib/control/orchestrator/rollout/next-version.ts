@@ -1,7 +1,7 @@
 // Chooses the version of a slot's next task. Pure.
 
 import { hasEnded, isUnderWay, lastGood } from '../../../model/tasks/rollout.js'
-import { endedByOwnFault, isTerminal, rank, type Task } from '../../../model/tasks/task.js'
+import { endedByOwnFault, isTerminal, type Task, taskStateRank } from '../../../model/tasks/task.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { hasCapacityFor, nodeIsLost } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
@@ -54,7 +54,10 @@ function versionForClients(context: RolloutContext, tasks: readonly Task[]): num
     !endedByOwnFault(task) &&
     ableTasks(view, [task]).length === 0
   const [first, second] = tasks.slice(cutOffAt + 1).filter((task) => task.desired !== 'remove' && !isGivenUp(task))
-  if (first !== undefined && (second !== undefined || first.specVersion !== good || rank(first.observed) >= rank('running')))
+  if (
+    first !== undefined &&
+    (second !== undefined || first.specVersion !== good || taskStateRank(first.observed) >= taskStateRank('running'))
+  )
     return undefined
   if ((cutOffAt === -1 && !fillsByItself(context, good)) || isSameProgram(view, service, spec, good)) return undefined
   if (first !== undefined) return nowMs < attemptEndMs(context, first) ? good : undefined

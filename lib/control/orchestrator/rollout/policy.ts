@@ -10,7 +10,7 @@ import type { Task } from '../../../model/tasks/task.js'
 import { defaultOrder } from '../../../model/tasks/update-order.js'
 import { mayHaveImageData } from '../../../protocol/store/resources/volume/image-data.js'
 import { hasHoldingSlotVolume } from '../../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 export interface RolloutPolicy extends Required<Omit<UpdatePolicy, 'parallelism' | 'skipPortCheck' | 'canary'>> {
   /** Undefined: one slot first, then as many as are done. Infinity: all. */
@@ -28,7 +28,7 @@ const defaultInterruptedPart = 0.1
 /** A task that is pending for this long has found no capacity. The scheduler runs right after the plan that creates a task. */
 export const placementMs = 200
 
-export function policyOf(view: View, service: Service, spec: ResolvedServiceSpec): RolloutPolicy {
+export function policyOf(view: StoreView, service: Service, spec: ResolvedServiceSpec): RolloutPolicy {
   // A start-first successor would begin with an empty volume at its image's VOLUME.
   const hasImageData = mayHaveImageData(view, service, lastGood(service.kept)?.specVersion ?? 1)
   const policy = policyOfSpec(service, spec, hasImageData ? 'stop-first' : undefined)

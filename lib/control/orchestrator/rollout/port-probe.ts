@@ -5,7 +5,7 @@ import type { Service } from '../../../model/spec/service.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { TaskPort } from '../../../model/traffic/port.js'
 import type { Op } from '../../../protocol/store/command.js'
-import type { View } from '../../../protocol/store/index.js'
+import type { StoreView } from '../../../protocol/store/index.js'
 import { isCutOff } from '../../../protocol/store/resources/routed/tunnels.js'
 import { portWaitOf, routedPortsOf } from '../../../protocol/store/resources/service/port-wait.js'
 import { isServing } from '../task-predicates.js'
@@ -31,7 +31,7 @@ export interface PortProbe {
 }
 
 /** Undefined while the version has no task that could accept. */
-export function portProbeOf(view: View, service: Service, nowMs: number, round: number): PortProbe | undefined {
+export function portProbeOf(view: StoreView, service: Service, nowMs: number, round: number): PortProbe | undefined {
   const all = [...view.tasksOfService(service.id)].filter(
     (task) => isServing(task) && !isFailing(task) && isCurrent(view, task) && view.node(task.node ?? '')?.state === 'ready',
   )
@@ -53,7 +53,7 @@ export function portProbeOf(view: View, service: Service, nowMs: number, round: 
  * Only a refusal after the deadline fails the version, so a time without a leader fails none.
  * @param problems For each task of the probe, why a port did not accept.
  */
-export function opsAfterProbe(view: View, probe: PortProbe, problems: readonly (string | undefined)[]): readonly Op[] {
+export function opsAfterProbe(view: StoreView, probe: PortProbe, problems: readonly (string | undefined)[]): readonly Op[] {
   const { service, tasks, ageMs } = probe
   const { id, specVersion, rollout } = service
   const [spec, known] = [view.spec(id, specVersion), portWaitOf(view, service)]

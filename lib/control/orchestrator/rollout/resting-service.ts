@@ -6,7 +6,7 @@ import { openCanaryOf } from '../../../model/tasks/canary.js'
 import { instantReports } from '../../../model/tasks/reports.js'
 import { hasEnded, isProven, trialFromMs } from '../../../model/tasks/rollout.js'
 import { stopOf } from '../../../protocol/store/resources/service/stopped.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { mustLeave } from '../task-predicates.js'
 import { policyOfSpec, settleMs } from './policy.js'
@@ -18,7 +18,7 @@ export const skippedPlans = channel(Symbol('skipped plans'))
  * True if all replicas run the proven, current version on usable nodes, and have passed their monitor period.
  * A planner that acts on such a service, or sets a timer for it, must add its condition to `needsOnlyReplicas`.
  */
-export function isResting(view: View, service: Service, nowMs: number, reports = instantReports): boolean {
+export function isResting(view: StoreView, service: Service, nowMs: number, reports = instantReports): boolean {
   const { unsteady, steadyCount, cohorts } = view.taskCounts(service.id)
   const spec = view.spec(service.id, service.specVersion)
   const cohort = cohorts.get(service.specVersion)
@@ -37,7 +37,7 @@ export function isResting(view: View, service: Service, nowMs: number, reports =
 }
 
 /** True for a replicated service that has no operation in progress, and whose plan depends on no other service. */
-function needsOnlyReplicas(view: View, service: Service, { mode, placement }: ResolvedServiceSpec): boolean {
+function needsOnlyReplicas(view: StoreView, service: Service, { mode, placement }: ResolvedServiceSpec): boolean {
   const { spec, rollout } = service
   if (levelOf(view.cluster) < 3 || mode.isGlobal || mode.job !== undefined) return false
   if (!isProven(service) || (rollout !== undefined && !hasEnded(rollout)) || openCanaryOf(service)) return false

@@ -1,7 +1,12 @@
 /** Splits the slots of a service into those that a plan must read and those that it only counts. Pure. */
 import { levelOf } from '../../../model/level.js'
 import { hasEnded, trialFromMs } from '../../../model/tasks/rollout.js'
-import { type Share, sharesOf, steadyTaskOf, type TaskCounts } from '../../../protocol/store/resources/task/task-counts.js'
+import {
+  type NodeVersionTasks,
+  sharesOf,
+  steadyTaskOf,
+  type TaskCounts,
+} from '../../../protocol/store/resources/task/task-counts.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { slotAt } from '../slots.js'
 import { mustLeave } from '../task-predicates.js'
@@ -15,7 +20,7 @@ export interface RestingSlots {
   /** New slots that need nothing from the plan. They are not part of `count`. */
   readonly newCount: number
   /** The shares whose tasks do not match the current spec. */
-  readonly outdated: readonly Share[]
+  readonly outdated: readonly NodeVersionTasks[]
   readonly outdatedCount: number
   /** The number of current tasks by the time at which they began to run. Only times within the monitoring or the delay. */
   readonly recent: ReadonlyMap<number, number>
@@ -44,7 +49,7 @@ export function surveyOf(context: RolloutContext): { readonly resting: RestingSl
   const read = isStable(context, taskCounts) ? taskCounts.eventful : taskCounts.unsteady
   const restless = [...read.unordered]
   const newCount = taskCounts.unsteady.size - read.size
-  const resting = { count: 0, newCount, outdated: [] as Share[], outdatedCount: 0, recent: new Map<number, number>() }
+  const resting = { count: 0, newCount, outdated: [] as NodeVersionTasks[], outdatedCount: 0, recent: new Map<number, number>() }
   const witnesses = witnessesOf(context, taskCounts)
   const [slowest] = witnesses.toSorted((a, b) => reports.reportedUntilMs(a) - reports.reportedUntilMs(b))
   const knownUntilMs = slowest === undefined ? nowMs : Math.min(nowMs, reports.reportedUntilMs(slowest))
@@ -53,7 +58,7 @@ export function surveyOf(context: RolloutContext): { readonly resting: RestingSl
     if (sinceMs > recentFromMs) resting.recent.set(sinceMs, (resting.recent.get(sinceMs) ?? 0) + count)
   }
   for (const { shares, steadySince } of taskCounts.cohorts.values()) {
-    const others: Share[] = []
+    const others: NodeVersionTasks[] = []
     for (const share of shares.values()) {
       const mayEnd = restoresSingleRun(service) && !freshness.isCurrent(share)
       if (mayEnd || nodeIsLost(view, share) || mustLeave(view, share) || context.ranking.hasGapsOn(share.node)) {

@@ -6,13 +6,13 @@ import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../model/s
 import { changedSettings, haveSameTemplate } from '../../../model/spec/spec-settings.js'
 import type { RollbackCause } from '../../../model/tasks/rollout.js'
 import { claimsOf } from '../../../model/traffic/handover.js'
-import { claimsOfTask, collide } from '../../../model/traffic/port.js'
+import { claimsOfTask, portsCollide } from '../../../model/traffic/port.js'
 import { guardingReturned, keepingGuards } from '../../../model/traffic/route-guards.js'
 import { admitService } from '../../../protocol/store/resources/namespace/admit.js'
 import { countAfterWrite, keepingCount, withReplicas } from '../../../protocol/store/resources/service/autoscale.js'
 import { resolveIn } from '../../../protocol/store/resources/service/ops.js'
 import { claimPorts } from '../../../protocol/store/resources/service/published-ports.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { type CarriedSetting, carrySettings } from './carry-settings.js'
 
 export interface RestoredSpec {
@@ -24,7 +24,7 @@ export interface RestoredSpec {
 /** Each try validates a whole spec on the leader. A field with more changes is kept or undone as a whole. */
 const singleTriesMax = 100
 
-export function restoredSpec(view: View, service: Service, cause: RollbackCause): RestoredSpec {
+export function restoredSpec(view: StoreView, service: Service, cause: RollbackCause): RestoredSpec {
   const changes = changesSince(view, service, cause.to)
   // Where only added or removed ports set the versions apart, those ports are what the rollback undoes.
   if (differsInVersion(view, service, cause.to)) {
@@ -41,10 +41,10 @@ export function restoredSpec(view: View, service: Service, cause: RollbackCause)
 function bindsUntriedPort(good: ResolvedServiceSpec | undefined, { spec, rejection }: RestoredSpec): boolean {
   if (good === undefined || rejection !== undefined) return false
   const tried = claimsOfTask(good.task)
-  return claimsOf(spec).bound.some((claim) => !tried.some((other) => collide(claim, other)))
+  return claimsOf(spec).bound.some((claim) => !tried.some((other) => portsCollide(claim, other)))
 }
 
-function restoredWith(view: View, service: Service, cause: RollbackCause, changes: readonly CarriedSetting[]): RestoredSpec {
+function restoredWith(view: StoreView, service: Service, cause: RollbackCause, changes: readonly CarriedSetting[]): RestoredSpec {
   const { id, spec: present, kept } = service
   const source = view.spec(id, cause.to)?.source ?? present
   const guarded = (some: readonly CarriedSetting[]) =>
@@ -66,7 +66,7 @@ function restoredWith(view: View, service: Service, cause: RollbackCause, change
 }
 
 /** False if only lasting changes lie between the kept version and the present spec. */
-export function differsInVersion(view: View, service: Service, to: number): boolean {
+export function differsInVersion(view: StoreView, service: Service, to: number): boolean {
   const { id, spec } = service
   const source = view.spec(id, to)?.source ?? spec
   return (
@@ -75,7 +75,7 @@ export function differsInVersion(view: View, service: Service, to: number): bool
 }
 
 /** Oldest first. A change has the value with which its version ended, whatever later versions have made of it. */
-function changesSince(view: View, service: Service, to: number): readonly CarriedSetting[] {
+function changesSince(view: StoreView, service: Service, to: number): readonly CarriedSetting[] {
   const { id, spec, kept = [], lasting = [], scaledVersion = 0 } = service
   const changes = lasting
     .filter(({ specVersion }) => specVersion > to)
@@ -118,7 +118,7 @@ function withWhatFits(
 }
 
 /** Checks what the store will check, because the leader would repeat a refused rollback forever. */
-function checked(view: View, service: Service, { failure }: RollbackCause, inputSpec: ServiceSpec): RestoredSpec {
+function checked(view: StoreView, service: Service, { failure }: RollbackCause, inputSpec: ServiceSpec): RestoredSpec {
   const { id, namespace } = service
   const spec = keepingCount(service, inputSpec)
   const count = countAfterWrite(view, service, spec, { isNewVersion: true, atMs: 0 })

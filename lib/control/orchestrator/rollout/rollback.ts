@@ -6,14 +6,14 @@ import type { Service } from '../../../model/spec/service.js'
 import { openCanaryOf } from '../../../model/tasks/canary.js'
 import { hasEnded, lastGood, type RollbackCause } from '../../../model/tasks/rollout.js'
 import type { Op } from '../../../protocol/store/command.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { differsInVersion, restoredSpec } from './restored-spec.js'
 
 /**
  * A rollback that an operator asks for. Without `to`, it restores the last good version that differs.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_INVALID_OPTION
  */
-export function requestedRollback(view: View, service: Service, to: number | undefined): Op {
+export function requestedRollback(view: StoreView, service: Service, to: number | undefined): Op {
   const { spec, kept = [] } = service
   const numbers = kept.map(({ specVersion }) => specVersion)
   const target = to ?? defaultTarget(view, service)
@@ -31,7 +31,7 @@ export function requestedRollback(view: View, service: Service, to: number | und
 }
 
 /** Fails an unfinished update on request. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function requestedAbort(view: View, service: Service): Op {
+export function requestedAbort(view: StoreView, service: Service): Op {
   const { spec, rollout, kept } = service
   if (rollout === undefined || hasEnded(rollout) || rollout.rollback !== undefined) {
     const reason =
@@ -65,7 +65,7 @@ export function promotionOps(service: Service): readonly Op[] {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION straight after an automatic rollback, where `deploy || rollback` would go too far */
-function defaultTarget(view: View, service: Service): number | undefined {
+function defaultTarget(view: StoreView, service: Service): number | undefined {
   const { spec, rollout, kept = [] } = service
   if (rollout?.rollback?.failure !== undefined && !rollout.isDismissed) {
     const message = `rollback: service ${spec.name} was rolled back to version ${rollout.rollback.to} already, when its update failed; nothing was changed; to go further back, name a version with --to (the option to); see skein rollout history ${spec.name}`
@@ -79,7 +79,7 @@ function defaultTarget(view: View, service: Service): number | undefined {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the version needs something that is gone, taken, closed or over a quota */
-export function rollbackOp(view: View, service: Service, rollback: RollbackCause): Op {
+export function rollbackOp(view: StoreView, service: Service, rollback: RollbackCause): Op {
   const { spec, rejection } = restoredSpec(view, service, rollback)
   if (rejection === undefined) return { op: 'service.update', id: service.id, spec, ifVersion: service.version, rollback }
   const message = `version ${rollback.to} of ${spec.name} cannot be restored: ${rejection.message}`

@@ -2,7 +2,7 @@
 import type { ShutdownProgress } from '../../../model/nodes/node.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { hasCapacityFor } from '../../../scheduler/index.js'
 import { ableTasks } from '../slots.js'
 import { endedByItself, isMeantToRun, isMigrating, leavesAtShutdown } from '../task-predicates.js'
@@ -11,7 +11,7 @@ import { orderAcrossNodes } from './policy.js'
 /** After this many failed successors, the task evidently runs nowhere else, for example because only its node has the image. */
 const failuresMax = 3
 
-export function shutdownProgress(view: View, node: string): ShutdownProgress {
+export function shutdownProgress(view: StoreView, node: string): ShutdownProgress {
   const sinceMs = view.node(node)?.shutdownAtMs ?? 0
   let [moving, stopGraceMs] = [0, 0]
   for (const task of view.tasksOfNode(node)) {
@@ -23,7 +23,7 @@ export function shutdownProgress(view: View, node: string): ShutdownProgress {
   return { moving, stopGraceMs }
 }
 
-function isMoving(view: View, task: Task, sinceMs: number): boolean {
+function isMoving(view: StoreView, task: Task, sinceMs: number): boolean {
   const [service, spec] = [view.service(task.service), view.spec(task.service, task.specVersion)]
   if (service === undefined || spec === undefined || task.observed !== 'running' || !leavesAtShutdown(view, task)) return false
   // The task has been replaced, and is finishing its requests.

@@ -1,8 +1,8 @@
 /** Turns the changes of a service's tasks into the steps of a plan. Pure. */
 import type { PlannedStep, ServicePlan } from '../../../model/tasks/service-plan.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
-import type { View } from '../../../protocol/store/view.js'
-import type { Change } from '../../../protocol/store/watch/changes.js'
+import type { StoreView } from '../../../protocol/store/view.js'
+import type { RecordChange } from '../../../protocol/store/watch/changes.js'
 import { isMeantToRun, isServing } from '../task-predicates.js'
 
 /** More steps are too many to read, and would make the plan of a large service slow. */
@@ -16,7 +16,7 @@ interface Entry {
 }
 
 export class StepLog {
-  readonly #view: View
+  readonly #view: StoreView
   readonly #service: string
   /** By slot, in the order of their first change. */
   readonly #entries = new Map<number, Entry>()
@@ -26,7 +26,7 @@ export class StepLog {
   #hasWaveBegun = false
   #isCut = false
 
-  constructor(view: View, service: string) {
+  constructor(view: StoreView, service: string) {
     this.#view = view
     this.#service = service
     for (const task of view.tasksOfService(service)) if (isServing(task)) this.#serving.add(task.slot)
@@ -38,7 +38,7 @@ export class StepLog {
     return this.#isCut && [...this.#entries.values()].every(({ from, to }) => from !== undefined && to !== undefined)
   }
 
-  record(changes: readonly Change[]): void {
+  record(changes: readonly RecordChange[]): void {
     for (const change of changes) {
       if (change.kind === 'task' && change.type === 'set' && change.object.service === this.#service)
         this.#recordTask(change.was, change.object)

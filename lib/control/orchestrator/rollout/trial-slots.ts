@@ -10,7 +10,7 @@ import { type Rollout, trialSlotsLevel } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, type Task } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { lacksNode, lostCapacityEarlier } from '../../../scheduler/index.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks, holderOf } from '../slots.js'
@@ -60,13 +60,13 @@ export function precedesStart({ rollout, startedAtMs = 0 }: Service, task: Task)
   return rollout !== undefined && rollout.startedAtMs < startedAtMs && task.createdAtMs < startedAtMs
 }
 
-function lowestSlotOf(view: View, service: string): number {
+function lowestSlotOf(view: StoreView, service: string): number {
   for (const { slot, desired } of view.tasksOfService(service)) if (desired !== 'remove') return slot
   return 1
 }
 
 /** A successor that is only prepared does not count, because its slot can still drop it. */
-function triesVersion(view: View, { specVersion, trialSlots }: Rollout, slot: number, tasks: readonly Task[]): boolean {
+function triesVersion(view: StoreView, { specVersion, trialSlots }: Rollout, slot: number, tasks: readonly Task[]): boolean {
   if (trialSlots?.includes(slot) && !ableTasks(view, tasks).some((task) => task.specVersion < specVersion)) return true
   if (tasks.every(({ node }) => node === undefined)) return false
   if (trialSlots !== undefined && !tasks.some(isMeantToRun)) return false
@@ -81,7 +81,7 @@ function findsNoNode({ view, nowMs }: RolloutContext, tasks: readonly Task[]): b
   return lacksNode(view, tasks) || lostCapacityEarlier(view, tasks)
 }
 
-function isDownOnOldVersion(view: View, { specVersion }: Rollout, tasks: readonly Task[]): boolean {
+function isDownOnOldVersion(view: StoreView, { specVersion }: Rollout, tasks: readonly Task[]): boolean {
   return tasks.some((task) => task.specVersion < specVersion) && !ableTasks(view, tasks).some(isServing)
 }
 

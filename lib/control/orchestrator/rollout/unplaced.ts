@@ -7,13 +7,13 @@ import { stackMoveCommand } from '../../../model/stacks/stack-node.js'
 import type { Unplaced } from '../../../model/tasks/service-plan.js'
 import { followedStackOf, stacksMayMove } from '../../../protocol/store/resources/stack/queries.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { capacityFor, type PlacementReason, type PlacementReport, placementBlocker, summaryOf } from '../../../scheduler/index.js'
 import { desiredOf } from '../global.js'
 import { freshnessOf } from '../update.js'
 
 /** @param last The scheduler's last report on the service. There is none if no task was created. */
-export function unplacedOf(view: View, id: string, last: PlacementReport | undefined): Unplaced | undefined {
+export function unplacedOf(view: StoreView, id: string, last: PlacementReport | undefined): Unplaced | undefined {
   const service = view.service(id)
   const spec = service && view.spec(id, service.specVersion)
   if (service === undefined || spec === undefined) return undefined
@@ -42,7 +42,7 @@ interface Candidate {
 
 /** Tries each candidate with the scheduler's own filters, and prefers the first that makes room for all. */
 function remedyFor(
-  view: View,
+  view: StoreView,
   id: string,
   spec: ResolvedServiceSpec,
   reasons: readonly PlacementReason[],

@@ -4,10 +4,10 @@ import { isFailing, isUnready } from '../../../model/spec/health.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import { openCanaryOf } from '../../../model/tasks/canary.js'
-import { awaitsReport, type Reports } from '../../../model/tasks/reports.js'
+import { awaitsReport, type NodeReports } from '../../../model/tasks/reports.js'
 import { hasEnded, restoresGood, trialFromMs } from '../../../model/tasks/rollout.js'
 import { parseTaskId, type Task, taskId } from '../../../model/tasks/task.js'
-import type { View } from '../../../protocol/store/index.js'
+import type { StoreView } from '../../../protocol/store/index.js'
 import { cutOffNodesOf } from '../../../protocol/store/resources/routed/tunnels.js'
 import { portWaitOf } from '../../../protocol/store/resources/service/port-wait.js'
 import { transferHolding } from '../../../protocol/store/resources/transfer/queries.js'
@@ -34,19 +34,19 @@ const rebootMs = 300_000
 
 /** An instance is valid for one plan. */
 export class TaskRanking {
-  readonly view: View
+  readonly view: StoreView
   readonly service: Service
   readonly spec: ResolvedServiceSpec
   readonly policy: RolloutPolicy
   readonly nowMs: number
-  readonly reports: Reports
+  readonly reports: NodeReports
   readonly #isGood = new Map<number, boolean>()
   #cutOffNodes: ReadonlySet<string> | undefined
   readonly #byVersion = new Map<number, number | 'new'>()
   /** When the oldest running job of each task began, by task id. */
   #jobs: ReadonlyMap<string, number> | undefined
 
-  constructor(view: View, service: Service, nowMs: number, reports: Reports) {
+  constructor(view: StoreView, service: Service, nowMs: number, reports: NodeReports) {
     this.reports = reports
     this.view = view
     this.service = service
@@ -156,7 +156,7 @@ export class TaskRanking {
   }
 }
 
-function oldestJobsOf(view: View, service: string): ReadonlyMap<string, number> {
+function oldestJobsOf(view: StoreView, service: string): ReadonlyMap<string, number> {
   const oldest = new Map<string, number>()
   for (const lease of view.leases.ofService(service)) {
     const task = presentTaskOf(view, lease.task ?? '')
@@ -166,7 +166,7 @@ function oldestJobsOf(view: View, service: string): ReadonlyMap<string, number> 
 }
 
 /** A container that Compose mode starts again keeps the id of its first task in SKEIN_TASK. */
-function presentTaskOf(view: View, named: string): string {
+function presentTaskOf(view: StoreView, named: string): string {
   const { service = '', slot = 0 } = parseTaskId(named) ?? {}
   if (modeOfService(view.service(service)?.spec ?? {}) !== 'compose' || view.taskById(named)?.observed === 'running') return named
   const running = [...view.tasksOfSlot(service, slot)].find(({ observed }) => observed === 'running')

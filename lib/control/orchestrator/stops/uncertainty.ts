@@ -1,8 +1,8 @@
 /** Explains why the leader cannot tell whether a task works. Pure. */
 
-import { awaitsReport, gapOf, isOpen, type Reports, unobservedText } from '../../../model/tasks/reports.js'
+import { awaitsReport, gapOf, isOpen, type NodeReports, unobservedText } from '../../../model/tasks/reports.js'
 import type { Task } from '../../../model/tasks/task.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 export interface TaskUncertainty {
   readonly why: string
@@ -15,7 +15,7 @@ export const brokenTunnel: TaskUncertainty = { why: 'a tunnel of its routed netw
 const unresponsive: TaskUncertainty = { why: 'its node is unresponsive', isBrief: true }
 
 /** Undefined if the task's record can be trusted, or if the task has lost its node and so counts as not working. */
-export function uncertaintyOf(view: View, reports: Reports, task: Task): TaskUncertainty | undefined {
+export function uncertaintyOf(view: StoreView, reports: NodeReports, task: Task): TaskUncertainty | undefined {
   const node = view.node(task.node ?? '')
   if (node === undefined || node.state === 'down') return undefined
   const gap = gapOf(reports, task)
@@ -26,7 +26,7 @@ export function uncertaintyOf(view: View, reports: Reports, task: Task): TaskUnc
   return assumedUntilMs !== undefined && awaitsReport(reports, { node: node.id }, assumedUntilMs, 1) ? nodeUnreported : undefined
 }
 
-export function waitText(view: View, task: Task, uncertainty: TaskUncertainty): string {
+export function waitText(view: StoreView, task: Task, uncertainty: TaskUncertainty): string {
   const [service, node] = [view.service(task.service), view.node(task.node ?? '')]
   return unobservedText(`${service?.spec.name}.${task.slot} on ${node?.name}`, uncertainty)
 }

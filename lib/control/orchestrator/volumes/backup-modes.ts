@@ -8,7 +8,7 @@ import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { closureOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
 import { namespaceOfData, type SlotRef, slotsInUse, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 /** A service's choice of a mode, and the binding as that service names it. */
 export interface BackupModeChoice {
@@ -29,7 +29,7 @@ export interface DataMode {
 const precedence: readonly BackupMode[] = ['command', 'pause', 'live', 'skip']
 
 /** Returns a lookup by binding name. A service that names no mode accepts the choice of another. */
-export function backupModesOf(view: View): (binding: string) => DataMode {
+export function backupModesOf(view: StoreView): (binding: string) => DataMode {
   const rank = ({ setting }: BackupModeChoice): number => precedence.indexOf(setting.mode)
   const all = [...view.services()].flatMap((service) => choicesOf(view, service)).sort((a, b) => rank(a) - rank(b))
   return (name) => {
@@ -56,7 +56,7 @@ export function backupModesOf(view: View): (binding: string) => DataMode {
 }
 
 /** The tasks in which a backup command runs or will run, including a failed one that has not been replaced. */
-export function commandTasksOf(view: View, { service, binding }: BackupModeChoice): readonly Task[] {
+export function commandTasksOf(view: StoreView, { service, binding }: BackupModeChoice): readonly Task[] {
   if (service.stopped && view.runningOfService(service.id).size === 0) return []
   return [...view.tasksOfService(service.id)].filter(
     (task) => task.desired !== 'remove' && choicesOfSlot(view, service, task).some((each) => each.binding === binding),
@@ -65,7 +65,7 @@ export function commandTasksOf(view: View, { service, binding }: BackupModeChoic
 
 /** The bindings of a slot for which its service names a mode. A tenant has no say over the data of another namespace. */
 function choicesOfSlot(
-  view: View,
+  view: StoreView,
   service: Service,
   { specVersion, slot }: Omit<SlotRef, 'service'>,
 ): readonly BackupModeChoice[] {
@@ -76,7 +76,7 @@ function choicesOfSlot(
   })
 }
 
-export function choicesOf(view: View, service: Service): readonly BackupModeChoice[] {
+export function choicesOf(view: StoreView, service: Service): readonly BackupModeChoice[] {
   if (service.spec.backupModes === undefined) return []
   const found = new Map<string, BackupModeChoice>()
   const add = (slot: number): boolean => {

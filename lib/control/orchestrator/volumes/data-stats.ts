@@ -1,7 +1,7 @@
 import { newestBackupOf } from '../../../protocol/store/resources/backup/restore-points.js'
 import { sizesByName } from '../../../protocol/store/resources/disk/queries.js'
 import { newestGoodCopies } from '../../../protocol/store/resources/transfer/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { overdueCopies } from './schedules.js'
 
 interface DataStats {
@@ -11,7 +11,7 @@ interface DataStats {
   readonly backedUpAt?: Date
 }
 
-export function dataStatsOf(view: View, wallMs: number): (name: string) => DataStats {
+export function dataStatsOf(view: StoreView, wallMs: number): (name: string) => DataStats {
   const [sizes, copies, overdue] = [sizesByName(view), newestGoodCopies(view), overdueCopies(view, wallMs)]
   return (name) => {
     const [sizeBytes, newest, backup] = [sizes.get(name), copies.get(name), newestBackupOf(view, name)]

@@ -3,10 +3,10 @@
 import { isPath, slotOfPath } from '../../../model/data/volume.js'
 import { lostBindings } from '../../../protocol/store/resources/cluster/rebuild.js'
 import { boundVolumesOfTask, slotsInUse } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 /** The lost directories of slots that an operator has scaled away. A parked slot, or a service at 0, will need its data again. */
-export function leftOverData(view: View): ReadonlySet<string> {
+export function leftOverData(view: StoreView): ReadonlySet<string> {
   const paths = lostBindings(view).flatMap(({ name }) => (isPath(name) ? name : []))
   const isScaledAway = (name: string): boolean =>
     [...view.services()].some((service) => {

@@ -9,10 +9,10 @@ import { levelOf } from '../../../model/level.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
-import { rank, type Task, taskId } from '../../../model/tasks/task.js'
+import { type Task, taskId, taskStateRank } from '../../../model/tasks/task.js'
 import { checkPlan } from '../../../protocol/store/resources/transfer/ops.js'
 import { activeTransferOf, sourcesWithData, standsFor } from '../../../protocol/store/resources/transfer/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { onWallClock } from '../jobs/schedule.js'
 import type { PlanStep } from '../plan.js'
 import { isMeantToRun } from '../task-predicates.js'
@@ -26,7 +26,7 @@ const taskWaitMs = 25_000
 const backupWaitMs = 1_000
 
 export function* planCopies(
-  view: View,
+  view: StoreView,
   { nowMs, wallMs }: { readonly nowMs: number; readonly wallMs: number },
   isAwaitedByBackup: (name: string) => boolean = () => false,
 ): Generator<PlanStep, void> {
@@ -71,20 +71,22 @@ export function* planCopies(
 }
 
 /** A second engine that is merely down or drained still counts, so that its absence shows as failed snapshots. */
-function isOnlyEngine(view: View, { id }: Node): boolean {
+function isOnlyEngine(view: StoreView, { id }: Node): boolean {
   if (levelOf(view.cluster) < localSnapshotsLevel) return false
   return [...view.nodes()].every((node) => node.id === id || engineDriverOf(node) === undefined)
 }
 
-function awaitsTask(view: View, schedule: SlotSnapshotSchedule): boolean {
+function awaitsTask(view: StoreView, schedule: SlotSnapshotSchedule): boolean {
   if (schedule.backup.before === undefined || servingTaskOf(view, schedule) !== undefined) return false
-  return [...view.tasksOfService(schedule.service.id)].some((task) => isMeantToRun(task) && rank(task.observed) < rank('running'))
+  return [...view.tasksOfService(schedule.service.id)].some(
+    (task) => isMeantToRun(task) && taskStateRank(task.observed) < taskStateRank('running'),
+  )
 }
 
 export const noOtherNode = 'no other node with a container engine is ready and active'
 
 export function copyPlan(
-  view: View,
+  view: StoreView,
   id: string,
   names: readonly string[],
   from: Node,
@@ -102,7 +104,7 @@ export function refOf({ id, name }: Node) {
 
 /** Prefers a node that did not fail last time, then one on which the task may run, then the one with the fewest bytes of copies. */
 export function copyTargetFor(
-  view: View,
+  view: StoreView,
   task: Pick<Task, 'service' | 'specVersion'> | undefined,
   from: Node,
   failed?: string,
@@ -118,7 +120,7 @@ export function copyTargetFor(
   return best
 }
 
-function rejectionOf(view: View, plan: TransferPlan): string | undefined {
+function rejectionOf(view: StoreView, plan: TransferPlan): string | undefined {
   try {
     checkPlan(view, plan)
     return undefined

@@ -1,7 +1,7 @@
 /** Decides when data copies may go. The leader's controller deletes those that are dropped. Pure. */
 import { isRunCopy } from '../../../model/data/copy-volume.js'
 import type { DataCopy } from '../../../model/data/transfer.js'
-import { instantReports, type Reports } from '../../../model/tasks/reports.js'
+import { instantReports, type NodeReports } from '../../../model/tasks/reports.js'
 import type { Op } from '../../../protocol/store/command.js'
 import {
   activeTransferOf,
@@ -11,18 +11,18 @@ import {
   tasksWithData,
   usesData,
 } from '../../../protocol/store/resources/transfer/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { emptyStep, type PlanStep } from '../plan.js'
 import { trialOf } from './trial.js'
 
-export function* planCopyCleanup(view: View, nowMs: number, reports = instantReports): Generator<PlanStep, void> {
+export function* planCopyCleanup(view: StoreView, nowMs: number, reports = instantReports): Generator<PlanStep, void> {
   for (const copy of [...view.dataCopies()]) {
     const step = planCleanupOf(view, copy, nowMs, reports)
     if (step !== emptyStep) yield step
   }
 }
 
-function planCleanupOf(view: View, copy: DataCopy, nowMs: number, reports: Reports): PlanStep {
+function planCleanupOf(view: StoreView, copy: DataCopy, nowMs: number, reports: NodeReports): PlanStep {
   const { id, kind, names, node, atMs, expiresAtMs, isDropped, isTried } = copy
   const only = (op: Op): PlanStep => ({ ops: [op], wakeAtMs: undefined })
   // A copy or a retired volume is found again by its node's name. Other data on a host that joins again is not known to be the same.

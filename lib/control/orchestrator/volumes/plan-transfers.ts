@@ -9,14 +9,14 @@ import { isActive, isHolding, type Transfer } from '../../../model/data/transfer
 import { describeData, shellName } from '../../../model/data/volume.js'
 import { legacyTransferText, transferReasonOf } from '../../../model/legacy-text/transfer.js'
 import { isPlannedWait, type TransferReason } from '../../../model/reasons/transfer.js'
-import { instantReports, type Reports } from '../../../model/tasks/reports.js'
+import { instantReports, type NodeReports } from '../../../model/tasks/reports.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
 import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { leftBehindWithStack } from '../../../protocol/store/resources/stack/data.js'
 import { awaitedTasks, isReleasable, leftBehindBy, tasksWithData } from '../../../protocol/store/resources/transfer/queries.js'
 import { pathOf } from '../../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { PlanStep } from '../plan.js'
 import { isMeantToRun, isServing } from '../task-predicates.js'
 import { planCopyCleanup } from './plan-copy-cleanup.js'
@@ -29,7 +29,7 @@ export const listedMs = 86_400_000
 /** Until this long after its switch, a move waits for the deletion of its source. Its operator may want to remove that node next. */
 const deletionMs = 30_000
 
-export function* planTransfers(view: View, nowMs: number, reports = instantReports): Generator<PlanStep, void> {
+export function* planTransfers(view: StoreView, nowMs: number, reports = instantReports): Generator<PlanStep, void> {
   // `evaluateStops` does not see this plan's own stops.
   let mayStop = true
   for (const { id } of [...view.transfers()]) {
@@ -47,7 +47,7 @@ export function* planTransfers(view: View, nowMs: number, reports = instantRepor
     if (isReleasable(view, name)) yield { ops: [{ op: 'volume.release', name }], wakeAtMs: undefined }
 }
 
-function activeOps(view: View, transfer: Transfer, nowMs: number, reports: Reports): readonly Op[] {
+function activeOps(view: StoreView, transfer: Transfer, nowMs: number, reports: NodeReports): readonly Op[] {
   const { id, kind, phase } = transfer
   const failure = failureOf(view, transfer)
   if (failure !== undefined) return [{ op: 'transfer.abandon', id, as: 'failed', reason: failure }]
@@ -64,7 +64,7 @@ function activeOps(view: View, transfer: Transfer, nowMs: number, reports: Repor
   return blocker === undefined ? [{ op: 'transfer.step', id, from: phase, to: 'stopping' }] : waits(transfer, blocker)
 }
 
-function failureOf(view: View, transfer: Transfer): string | undefined {
+function failureOf(view: StoreView, transfer: Transfer): string | undefined {
   const { kind, names, to, phase, isCaughtUp } = transfer
   const removed = endsOf(transfer).find(({ node }) => view.node(node) === undefined)
   if (removed !== undefined) return `${removed.nodeName} was removed from the cluster`
@@ -80,7 +80,7 @@ function failureOf(view: View, transfer: Transfer): string | undefined {
 }
 
 /** A job must not run twice, so it is waited for. */
-function holdingOps(view: View, transfer: Transfer): readonly Op[] {
+function holdingOps(view: StoreView, transfer: Transfer): readonly Op[] {
   const { id, names, phase } = transfer
   const live = tasksWithData(view, names).filter((task) => !isTerminal(task.observed))
   const awaited = awaitedTasks(view, transfer)
@@ -99,7 +99,7 @@ function warnedUntil({ warnings, safeguards, phase, phaseAtMs }: Transfer, nowMs
   return warnings && safeguards && phase === 'copying' && nowMs < phaseAtMs + warnedMs ? phaseAtMs + warnedMs : undefined
 }
 
-function stopBlocker(view: View, transfer: Transfer, nowMs: number, reports: Reports): TransferReason | undefined {
+function stopBlocker(view: StoreView, transfer: Transfer, nowMs: number, reports: NodeReports): TransferReason | undefined {
   const { id, kind, names } = transfer
   if (warnedUntil(transfer, nowMs) !== undefined)
     return {
@@ -127,7 +127,7 @@ function waits(transfer: Transfer, cause: TransferReason | undefined): readonly 
   return isKnown ? [] : [{ op: 'transfer.report', id, pass, reason }]
 }
 
-function planAfter(view: View, transfer: Transfer, nowMs: number, reports: Reports): PlanStep {
+function planAfter(view: StoreView, transfer: Transfer, nowMs: number, reports: NodeReports): PlanStep {
   const { id, pass, names, phase, phaseAtMs, scheduledAtMs } = transfer
   if (phase !== 'starting') {
     // `planCopies` forgets the scheduled copies.
@@ -164,7 +164,7 @@ function planAfter(view: View, transfer: Transfer, nowMs: number, reports: Repor
 }
 
 /** True for a slot's own volume that has given way to another, as after a failover from the node that had just received it. */
-function isSuperseded(view: View, name: string): boolean {
+function isSuperseded(view: StoreView, name: string): boolean {
   const own = view.volume(name) === undefined ? slotVolumeOf(name) : undefined
   return own !== undefined && view.slotVolumes(own.scopedService, own.slot).some((other) => pathOf(other.name) === own.path)
 }

@@ -8,7 +8,7 @@ import { type Task, taskId } from '../../../model/tasks/task.js'
 import { isRehearsal } from '../../../protocol/store/resources/cluster/rebuild.js'
 import { closureOf, copiesOf, newestGoodCopies, sourcesWithData } from '../../../protocol/store/resources/transfer/queries.js'
 import { boundDataOfTask, type SlotRef, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { isServing } from '../task-predicates.js'
 
 /** The data of one slot on one node, which is copied together. */
@@ -23,14 +23,14 @@ export interface SlotSnapshotSchedule {
 const lateMs = 30_000
 
 /** Schedules with more data come first, because their copies also serve the schedules that they cover. */
-export function schedulesOf(view: View): readonly SlotSnapshotSchedule[] {
+export function schedulesOf(view: StoreView): readonly SlotSnapshotSchedule[] {
   if (isRehearsal(view)) return []
   const all: SlotSnapshotSchedule[] = []
   for (const service of view.services()) if (service.spec.backup) all.push(...ofService(view, service, service.spec.backup))
   return all.sort((a, b) => b.names.length - a.names.length)
 }
 
-function ofService(view: View, service: Service, backup: VolumeBackup): readonly SlotSnapshotSchedule[] {
+function ofService(view: StoreView, service: Service, backup: VolumeBackup): readonly SlotSnapshotSchedule[] {
   const { id, specVersion, parked = [] } = service
   const found = new Map<string, SlotSnapshotSchedule>()
   const add = (slot: SlotRef): boolean => {
@@ -49,7 +49,7 @@ function ofService(view: View, service: Service, backup: VolumeBackup): readonly
 }
 
 /** The ordinary bindings that the slot writes on its node, and the paths that overlap them. */
-export function copiedWith(view: View, slot: SlotRef & Pick<Task, 'node'>): readonly string[] {
+export function copiedWith(view: StoreView, slot: SlotRef & Pick<Task, 'node'>): readonly string[] {
   const { node = '' } = slot
   const written = boundDataOfTask(view, slot).filter(
     ({ name, isWritten }) => isWritten && volumeOwnerOf(view, name)?.node === node && view.volume(name)?.automatic === undefined,
@@ -62,7 +62,7 @@ export function copiedWith(view: View, slot: SlotRef & Pick<Task, 'node'>): read
 }
 
 /** The task in which the schedule's `before` runs. */
-export function servingTaskOf(view: View, schedule: SlotSnapshotSchedule): Task | undefined {
+export function servingTaskOf(view: StoreView, schedule: SlotSnapshotSchedule): Task | undefined {
   return [...view.tasksOfService(schedule.service.id)].find(
     (task) => isServing(task) && coversNames({ names: copiedWith(view, task) }, schedule),
   )
@@ -73,7 +73,7 @@ export function servingTaskOf(view: View, schedule: SlotSnapshotSchedule): Task 
  * @param share How much of a schedule's data the copy must hold. An off-site backup reads volumes of different modes separately.
  */
 export function tasksToPrepare(
-  view: View,
+  view: StoreView,
   { names, task = '' }: Pick<Transfer, 'names' | 'task'>,
   share: 'all' | 'any' = 'all',
 ): readonly string[] {
@@ -83,7 +83,7 @@ export function tasksToPrepare(
 }
 
 /** The largest `keep` among the data's schedules. Data that has lost its schedule keeps its last retention. */
-export function keepOf(view: View, names: readonly string[]): number {
+export function keepOf(view: StoreView, names: readonly string[]): number {
   const schedules = schedulesOf(view)
   const ofName = (name: string): readonly number[] => {
     const own = schedules.filter((schedule) => sharesName(schedule, { names: [name] }))
@@ -95,7 +95,7 @@ export function keepOf(view: View, names: readonly string[]): number {
 }
 
 /** By binding, a schedule whose time has passed without a copy that can be restored. */
-export function overdueCopies(view: View, wallMs: number): ReadonlyMap<string, SlotSnapshotSchedule> {
+export function overdueCopies(view: StoreView, wallMs: number): ReadonlyMap<string, SlotSnapshotSchedule> {
   const overdue = new Map<string, SlotSnapshotSchedule>()
   const newest = newestGoodCopies(view)
   const running = [...view.transfers()].filter((each) => each.keep !== undefined && isActive(each))

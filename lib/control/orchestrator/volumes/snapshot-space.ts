@@ -7,7 +7,7 @@ import {
   newestGoodCopyOf,
   nodeOfCopy,
 } from '../../../protocol/store/resources/transfer/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 export interface SpacePlan {
   readonly deleted: readonly DataCopy[]
@@ -19,7 +19,7 @@ export interface SpacePlan {
  * Chooses the oldest scheduled snapshots of the same data on that node. It chooses none if all of them would not be enough.
  * @param stage A `complete` snapshot is recorded in the same command as the deletions, so its predecessor may go.
  */
-export function planSpace(view: View, transfer: Transfer, stage: 'incomplete' | 'complete', wantedBytes: number): SpacePlan {
+export function planSpace(view: StoreView, transfer: Transfer, stage: 'incomplete' | 'complete', wantedBytes: number): SpacePlan {
   const isThere = (copy: DataCopy): boolean => nodeOfCopy(view, copy)?.id === transfer.to.node
   const displaced = stage === 'complete' ? copiesDisplacedBy(view, transfer) : []
   const leaving = [...view.dataCopies()].filter((copy) => isThere(copy) && (copy.isDropped || displaced.includes(copy)))

@@ -6,7 +6,7 @@ import { nodeLevelOf } from '../../../model/level.js'
 import { driverBlocker, engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
-import { addResources, fits, noResources } from '../../../model/spec/resources.js'
+import { addResources, noResources, resourcesFit } from '../../../model/spec/resources.js'
 import {
   onStackNode,
   type StackNode,
@@ -23,14 +23,14 @@ import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import { slotsWithData, tasksWithData, usesData } from '../../../protocol/store/resources/transfer/queries.js'
 import type { SlotRef } from '../../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { hasCapacityToReplace } from '../../../scheduler/index.js'
 import { evaluateStops, type StopDecision } from '../stops/evaluate-stops.js'
 import { TaskRanking } from '../stops/task-ranking.js'
 import { isMeantToRun, isServing } from '../task-predicates.js'
 
 /** The slots that will run with the data. A job without a schedule runs only once. */
-export function followersOf(view: View, names: readonly string[]): readonly SlotRef[] {
+export function followersOf(view: StoreView, names: readonly string[]): readonly SlotRef[] {
   return slotsWithData(view).filter((slot) => {
     const mode = view.spec(slot.service, slot.specVersion)?.mode
     const isCurrent = view.service(slot.service)?.specVersion === slot.specVersion
@@ -49,7 +49,7 @@ export function absenceOf(node: Node): string | undefined {
  * Why the tasks with this data could not run on the node. Its state does not count. A stack that has lost its node comes along.
  * @param moving A stack that leaves its node with the data.
  */
-export function unsuitabilityOf(view: View, names: readonly string[], node: Node, moving?: StackRef): string | undefined {
+export function unsuitabilityOf(view: StoreView, names: readonly string[], node: Node, moving?: StackRef): string | undefined {
   if (node.availability !== 'active') return `${node.name} is set to ${node.availability}; activate it`
   const anonymous = names.find((name) => view.volume(name)?.automatic?.kind === 'compose-anonymous')
   if (anonymous !== undefined && !recordsSlotVolumes(view, node))
@@ -78,13 +78,13 @@ export function unsuitabilityOf(view: View, names: readonly string[], node: Node
     const { cpuNanos, memoryBytes } = view.spec(service, specVersion)?.task.reserve ?? noResources
     need = addResources(need, { cpuNanos: cpuNanos * holding, memoryBytes: memoryBytes * holding })
   }
-  return fits(need, node.description?.resources ?? noResources)
+  return resourcesFit(need, node.description?.resources ?? noResources)
     ? undefined
     : `${node.name} has no capacity for all the tasks with this data`
 }
 
 /** The slots that would come to the node, each with its spec as placement would then read it. */
-function arrivalsOn(view: View, names: readonly string[], node: Node, moving: StackRef | undefined) {
+function arrivalsOn(view: StoreView, names: readonly string[], node: Node, moving: StackRef | undefined) {
   const withSpec = (slot: SlotRef) => {
     const spec = view.spec(slot.service, slot.specVersion)
     return spec === undefined ? [] : { slot, spec }
@@ -100,7 +100,7 @@ function arrivalsOn(view: View, names: readonly string[], node: Node, moving: St
 }
 
 /** The slots that run on the stack's node, or will. A service that is scaled to 0 counts with one. */
-export function slotsOfStack(view: View, stack: StackRef): readonly SlotRef[] {
+export function slotsOfStack(view: StoreView, stack: StackRef): readonly SlotRef[] {
   return membersOf(view, stack).flatMap(({ id: service, specVersion, spec }) => {
     const mode = view.spec(service, specVersion)?.mode
     if (stackConstraintOf(spec) === undefined || (mode?.job !== undefined && mode.schedule === undefined)) return []
@@ -108,7 +108,7 @@ export function slotsOfStack(view: View, stack: StackRef): readonly SlotRef[] {
   })
 }
 
-function staysMessage(view: View, stack: StackNode, to: Node): string {
+function staysMessage(view: StoreView, stack: StackNode, to: Node): string {
   const stays = `stack ${stack.stack} runs in Compose mode on ${stack.node}`
   if (!stacksMayMove(view)) return `${stays}, and changing that needs feature level ${stackNodesLevel}`
   return view.nodeByName(stack.node)?.state === 'down'
@@ -118,7 +118,7 @@ function staysMessage(view: View, stack: StackNode, to: Node): string {
 
 /** The decision of a service that cannot do without its tasks with this data now. `isOverBudget` needs no reports. */
 export function stopBlockerOf(
-  view: View,
+  view: StoreView,
   names: readonly string[],
   nowMs: number,
   reports = instantReports,
@@ -134,7 +134,7 @@ export function stopBlockerOf(
 
 /** The nodes that could take the data, those with the fewest tasks first. A planned move counts as a task. */
 export function targetsFor(
-  view: View,
+  view: StoreView,
   names: readonly string[],
   besides: string | undefined,
   planned: readonly Pick<TransferPlan, 'to'>[] = [],
@@ -150,7 +150,7 @@ export function targetsFor(
 }
 
 /** The slots that a move or a restore is about to bring to the node, which fetches their images first. */
-export function slotsComingTo(view: View, node: string): readonly SlotRef[] {
+export function slotsComingTo(view: StoreView, node: string): readonly SlotRef[] {
   const moves = [...view.transfers()].filter(
     (each) =>
       each.to.node === node && (each.kind === 'move' ? each.phase === 'preparing' : each.kind === 'restore' && isActive(each)),

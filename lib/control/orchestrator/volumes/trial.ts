@@ -4,13 +4,13 @@ import { describeData, displaySourceOf, waitsForData } from '../../../model/data
 import { namesData } from '../../../model/legacy-text/tasks.js'
 import { legacyTransferText } from '../../../model/legacy-text/transfer.js'
 import { isFailing } from '../../../model/spec/health.js'
-import { awaitsReport, type Reports } from '../../../model/tasks/reports.js'
+import { awaitsReport, type NodeReports } from '../../../model/tasks/reports.js'
 import { hasFailed, isTerminal, type Task } from '../../../model/tasks/task.js'
 import { taskReason, taskText } from '../../../model/tasks/task-status.js'
 import { placementHold } from '../../../protocol/store/resources/stack/queries.js'
 import { tasksWithData, usesData } from '../../../protocol/store/resources/transfer/queries.js'
 import { volumeOwnerOf, volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { policyOf } from '../rollout/policy.js'
 import { isMeantToRun, isServing } from '../task-predicates.js'
 import { followersOf } from './targets.js'
@@ -27,7 +27,13 @@ export type DataTrial =
     }
 
 /** @param sinceMs When the data came. */
-export function trialOf(view: View, names: readonly string[], sinceMs: number, nowMs: number, reports: Reports): DataTrial {
+export function trialOf(
+  view: StoreView,
+  names: readonly string[],
+  sinceMs: number,
+  nowMs: number,
+  reports: NodeReports,
+): DataTrial {
   const ran = tasksWithData(view, names).filter(({ observedAtMs }) => observedAtMs >= sinceMs)
   const wanted = followersOf(view, names).flatMap(({ service, slot }) => {
     if (view.service(service)?.stopped) return []
@@ -75,7 +81,7 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
 }
 
 /** A binding besides `names` that keeps the task from starting on the node. */
-function otherDataLackedBy(view: View, task: Task, names: readonly string[], node: string): string | undefined {
+function otherDataLackedBy(view: StoreView, task: Task, names: readonly string[], node: string): string | undefined {
   const others = volumeOwnersOfTask(view, task).filter(({ volume }) => !names.includes(volume))
   return others.find((owner) => owner.node !== node || waitsFor(task, displaySourceOf(owner.volume)))?.volume
 }
@@ -87,17 +93,17 @@ function waitsFor(task: Task, source: string): boolean {
 }
 
 /** A task with a health check is `running` only once it has passed. Any other task has to last as long as in a rollout. */
-function watchMs(view: View, { service: id, specVersion }: Task): number {
+function watchMs(view: StoreView, { service: id, specVersion }: Task): number {
   const [service, spec] = [view.service(id), view.spec(id, specVersion)]
   if (service === undefined || spec === undefined) return 0
   const { command, http, tcp } = spec.task.health ?? {}
   return (command ?? http ?? tcp) === undefined ? policyOf(view, service, spec).monitorMs : 0
 }
 
-export function isJobTask(view: View, { service, specVersion }: Task): boolean {
+export function isJobTask(view: StoreView, { service, specVersion }: Task): boolean {
   return view.spec(service, specVersion)?.mode.job !== undefined
 }
 
-export function nameOfTask(view: View, { service, specVersion, slot }: Task): string {
+export function nameOfTask(view: StoreView, { service, specVersion, slot }: Task): string {
   return `${view.spec(service, specVersion)?.name}.${slot}`
 }

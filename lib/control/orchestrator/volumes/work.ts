@@ -6,7 +6,7 @@ import { legacyTransferText, saysDiskIsFull } from '../../../model/legacy-text/t
 import { isTerminal } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { tasksWithData } from '../../../protocol/store/resources/transfer/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 /** `refresh` is an early pass that only keeps the target close while the tasks may not stop yet. */
 export type TransferWork = 'prepare' | 'early-pass' | 'refresh' | 'last-pass'
@@ -27,12 +27,12 @@ export function endsOf({ kind, from, to, leg, safeguards }: Transfer) {
   return kind === 'return' || leg === 'revert' || (safeguards?.isStaged && leg !== 'fetch') ? [to] : [from, to]
 }
 
-export function absentEndOf(view: View, transfer: Transfer): string | undefined {
+export function absentEndOf(view: StoreView, transfer: Transfer): string | undefined {
   const absent = endsOf(transfer).find(({ node }) => (view.node(node)?.state ?? 'down') === 'down')
   return absent && `${absent.nodeName} is down`
 }
 
-export function waitsForTurn(view: View, transfer: Transfer): boolean {
+export function waitsForTurn(view: StoreView, transfer: Transfer): boolean {
   if (transfer.phase !== 'preparing' || transfer.kind === 'return') return false
   const isEarlier = ({ phase, startedAtMs, id }: Transfer): boolean =>
     phase !== 'preparing' || startedAtMs < transfer.startedAtMs || (startedAtMs === transfer.startedAtMs && id < transfer.id)
@@ -46,7 +46,7 @@ export function waitsForTurn(view: View, transfer: Transfer): boolean {
   )
 }
 
-export function workOf(view: View, transfer: Transfer): TransferWork | undefined {
+export function workOf(view: StoreView, transfer: Transfer): TransferWork | undefined {
   if (absentEndOf(view, transfer) !== undefined || waitsForTurn(view, transfer)) return undefined
   if (transfer.phase === 'preparing') return 'prepare'
   if (transfer.phase === 'syncing') return 'last-pass'
@@ -61,7 +61,7 @@ export function hasEarlyPasses({ kind, parts, leg }: Transfer): boolean {
 }
 
 /** @param passes The early passes that this leader has seen end. */
-export function isCaughtUpAfter(view: View, { kind, names, leg }: Transfer, passes: number, changedBytes: number): boolean {
+export function isCaughtUpAfter(view: StoreView, { kind, names, leg }: Transfer, passes: number, changedBytes: number): boolean {
   const isUnused = tasksWithData(view, names).every(({ observed }) => isTerminal(observed))
   return (kind === 'restore' && leg !== 'save') || isUnused || changedBytes <= caughtUpBytes || passes >= earlyPassesMax
 }

@@ -1,10 +1,10 @@
 import { backupModesOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
 import { groupOf } from '../../../protocol/store/resources/transfer/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 /** The bindings whose backup waits for a service's backup command or `before` hook, either of which may hang. Pure. */
-export function awaitingCommands(view: View, names: readonly string[]): readonly string[] {
+export function awaitingCommands(view: StoreView, names: readonly string[]): readonly string[] {
   const modeOf = backupModesOf(view)
   const hooks = schedulesOf(view).filter(({ backup }) => backup.before !== undefined)
   const hooked = new Set(hooks.flatMap((each) => groupOf(view, each.names, each.node)))

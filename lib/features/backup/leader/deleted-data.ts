@@ -10,7 +10,7 @@ import { withNamespaceFlag } from '../../../model/tenants/namespace-flag.js'
 import { newestBackupOf } from '../../../protocol/store/resources/backup/restore-points.js'
 import { closureOf, slotsWithData } from '../../../protocol/store/resources/transfer/queries.js'
 import { dataOfTask, namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { savedBindings } from './plan.js'
 
 type Deps = Pick<FeatureDeps, 'store' | 'engines'>
@@ -33,7 +33,7 @@ export async function deletedBindings(deps: Deps): Promise<readonly string[]> {
   )
 }
 
-export function deletionWarning(view: View, name: string): string {
+export function deletionWarning(view: StoreView, name: string): string {
   const last = newestBackupOf(view, name)
   const remove = withNamespaceFlag(`skein volume rm ${shellName(name)}`, inNamespace(namespaceOfData(view, name))?.namespace)
   const hint = last ? `retention keeps its last copy, in the backup ${last.id}, until you run` : 'to forget it, run'

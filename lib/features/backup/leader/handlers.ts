@@ -9,7 +9,7 @@ import { levelOf } from '../../../model/level.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import type { offSiteMethods, RunPlan } from '../../../protocol/contract/data/off-site.js'
-import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import { hasRole, isOperator } from '../../../protocol/contract/principal.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
 import { blobUses, describeBlobUses } from '../../../protocol/store/resources/blob/queries.js'
@@ -33,7 +33,7 @@ import { backupStatus, unsavedData } from './status.js'
 import { callBeforeDeadline, guardedTarget, markerOf, scheduledTarget, targetOf } from './stored-target.js'
 
 export function offSiteHandlers(
-  deps: FeatureDeps & { readonly bulk: Bulk },
+  deps: FeatureDeps & { readonly bulk: BulkTransport },
   data: BackupRunData,
 ): Handlers<keyof typeof offSiteMethods> {
   const [{ store, clock }, { submit, once }] = [deps, deps.writer]

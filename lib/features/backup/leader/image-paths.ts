@@ -6,7 +6,7 @@ import { imagePathLimits } from '../../../model/data/slot-volume.js'
 import type { Service } from '../../../model/spec/service.js'
 import { taskId } from '../../../model/tasks/task.js'
 import { recordsRestorePoints } from '../../../protocol/store/resources/backup/restore-points.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 const requestTimeoutMs = 30_000
 
@@ -49,7 +49,7 @@ function isUnrecorded(service: Service | undefined): boolean {
 }
 
 /** A task whose node has the service's present image already. */
-function userOfImage(view: View, { id, specVersion }: Service) {
+function userOfImage(view: StoreView, { id, specVersion }: Service) {
   for (const task of view.tasksOfService(id)) {
     const [{ node = '', observed }, spec] = [task, view.spec(id, task.specVersion)?.task]
     if ((observed !== 'running' && observed !== 'complete') || view.node(node)?.state !== 'ready') continue

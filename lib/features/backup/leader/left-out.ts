@@ -10,7 +10,7 @@ import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { LeftOut } from '../../../protocol/contract/data/off-site.js'
 import { declaredPathsOf, locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
 import { slotsInUse } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { notableLocationsOf, wasEmpty } from '../../volumes/fates.js'
 import { savedBindings } from './plan.js'
 
@@ -39,7 +39,7 @@ const reasons: Partial<Record<PlaceKind, Reason>> = {
 
 /** @param declared The VOLUME paths of a service's image. */
 export function omissionsOf(
-  view: View,
+  view: StoreView,
   declared: (service: Service) => readonly string[] | 'unknown' = declaredPathsOf,
 ): readonly OmittedMount[] {
   const saved = savedBindings(view).map(sourceOf)
@@ -81,7 +81,7 @@ function reasonOf({ kind, mount }: StorageLocation, isGlobal: boolean): Reason {
 }
 
 /** The paths with a backup mode at which the tasks have no storage. Only the nodes know the image, so no deploy can reject them. */
-function idleModesOf(view: View, service: Service, declared: readonly string[] | 'unknown'): readonly string[] {
+function idleModesOf(view: StoreView, service: Service, declared: readonly string[] | 'unknown'): readonly string[] {
   const { id, specVersion, spec } = service
   if (declared === 'unknown') return []
   const locations = locationsOfSlot(view, { service: id, specVersion, slot: slotsInUse(view, service)[0] ?? 1 }, declared)

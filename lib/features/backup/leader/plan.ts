@@ -21,11 +21,11 @@ import {
   namespaceOfData,
   volumeOwnerOf,
 } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { errexitAdvice, ignoresFailures } from './script-risks.js'
 
 /** A sent folder that no task has changed is lost with its node at no cost, because the state holds its files. */
-export function isSaved(view: View, name: string, modeOf = backupModesOf(view)): boolean {
+export function isSaved(view: StoreView, name: string, modeOf = backupModesOf(view)): boolean {
   if (modeOf(name).mode === 'skip') return false
   // A move takes such a volume along with its task's others. In a backup it would add a pause that nobody has asked for.
   if (view.volume(name)?.automatic !== undefined) return false
@@ -36,7 +36,7 @@ export function isSaved(view: View, name: string, modeOf = backupModesOf(view)):
   return view.volume(name)?.isUnchanged !== true || view.node(owner.node)?.state === 'ready'
 }
 
-export function savedBindings(view: View): readonly string[] {
+export function savedBindings(view: StoreView): readonly string[] {
   const [leftOver, modeOf] = [leftOverData(view), backupModesOf(view)]
   return Array.from(view.volumes(), ({ name }) => name).filter((name) => isSaved(view, name, modeOf) && !leftOver.has(name))
 }
@@ -46,7 +46,7 @@ export function savedBindings(view: View): readonly string[] {
  * for its command, and would fail every backup. So its files are read instead, unless the command may dump data
  * that lies elsewhere.
  */
-function unpausedBy(view: View, { mode, by }: DataMode): BackupModeChoice | undefined {
+function unpausedBy(view: StoreView, { mode, by }: DataMode): BackupModeChoice | undefined {
   if (by === undefined || mode !== 'command') return mode === 'live' ? by : undefined
   const mayBeDump = by.setting.file !== undefined || by.service.spec.backupModes?.some((each) => each.mode === 'skip')
   const isAtRest =
@@ -55,14 +55,14 @@ function unpausedBy(view: View, { mode, by }: DataMode): BackupModeChoice | unde
 }
 
 /** The bindings of a group that are read together with `name`. Without a `choice`, they come from one moment. */
-export function readingOf(view: View, name: string, group: readonly string[]) {
+export function readingOf(view: StoreView, name: string, group: readonly string[]) {
   const modeOf = backupModesOf(view)
   const choice = unpausedBy(view, modeOf(name))
   return { choice, names: group.filter((each) => unpausedBy(view, modeOf(each)) === choice) }
 }
 
 /** The bindings and mounts that have the mode `skip`. */
-export function skippedData(view: View): readonly string[] {
+export function skippedData(view: StoreView): readonly string[] {
   const modeOf = backupModesOf(view)
   const names = Array.from(view.volumes(), ({ name }) => name).filter((name) => modeOf(name).mode === 'skip')
   const unbound = [...view.services()].flatMap((service) =>
@@ -74,7 +74,7 @@ export function skippedData(view: View): readonly string[] {
 }
 
 /** Names the data that is not read in the mode that a service asks for, and the scripts that hide a failure. */
-export function modeWarnings(view: View, names: readonly string[]): readonly string[] {
+export function modeWarnings(view: StoreView, names: readonly string[]): readonly string[] {
   const warnings = names.map(backupModesOf(view)).flatMap((found) => {
     const { mode, by, conflict = [] } = found
     if (mode !== 'command' || by === undefined || unpausedBy(view, found)) return conflict
@@ -88,12 +88,12 @@ export function modeWarnings(view: View, names: readonly string[]): readonly str
 }
 
 /** The backup commands in effect for these bindings that hide a failure. */
-export function carelessScripts(view: View, names: readonly string[]): readonly BackupModeChoice[] {
+export function carelessScripts(view: StoreView, names: readonly string[]): readonly BackupModeChoice[] {
   const choices = names.map(backupModesOf(view)).flatMap(({ mode, by }) => (mode === 'command' && by) || [])
   return choices.filter(({ setting }) => ignoresFailures(setting.command ?? []))
 }
 
-export function describeBindings(view: View, names: readonly string[]): readonly RunBinding[] {
+export function describeBindings(view: StoreView, names: readonly string[]): readonly RunBinding[] {
   const users = new Map(names.map((name) => [name, new Set<string>()]))
   for (const slot of slotsWithData(view))
     for (const name of boundVolumesOfTask(view, slot)) users.get(name)?.add(view.spec(slot.service, slot.specVersion)?.name ?? '')
@@ -116,7 +116,7 @@ export function describeBindings(view: View, names: readonly string[]): readonly
 }
 
 /** The tasks that write the data, also those that have ended. */
-export function writersOf(view: View, names: readonly string[]): readonly Task[] {
+export function writersOf(view: StoreView, names: readonly string[]): readonly Task[] {
   const writes = (task: Task): boolean => {
     const written = dataOfTask(view, task).flatMap(({ name, isWritten }) => (isWritten ? name : []))
     return closureOf(view, written, task.node ?? '').some((name) => names.includes(name))
@@ -124,7 +124,7 @@ export function writersOf(view: View, names: readonly string[]): readonly Task[]
   return tasksWithData(view, names).filter(writes)
 }
 
-export function pausedTasks(view: View, names: readonly string[]): readonly string[] {
+export function pausedTasks(view: StoreView, names: readonly string[]): readonly string[] {
   const modeOf = backupModesOf(view)
   const paused = names.filter((name) => modeOf(name).mode === 'pause')
   const tasks = writersOf(view, paused).filter(({ observed }) => !isTerminal(observed))

@@ -9,7 +9,7 @@ import { dataOf } from '../../../model/data/volume.js'
 import { type StackRef, stackNodesLevel } from '../../../model/stacks/stack-node.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { FilesItem, LeftOut, RunFiles } from '../../../protocol/contract/data/off-site.js'
-import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import {
   composeStacks,
   membersOf,
@@ -19,7 +19,7 @@ import {
   stacksMayMove,
 } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { PermanentMirrorError } from '../../../runtime/files/mirror/changes.js'
 import { tarOf } from '../../../runtime/files/mirror-to-tar.js'
 import { readFiles } from '../../volumes/stacks/read-files.js'
@@ -32,7 +32,7 @@ const reasonCharsMax = 300
  * The files that a run saves. Their mounts are also listed as left out, because a client of an earlier release ignores `files`.
  * A client that saves them removes those entries. Pure.
  */
-export function plannedFiles(view: View): { readonly files: readonly RunFiles[]; readonly leftOut: readonly LeftOut[] } {
+export function plannedFiles(view: StoreView): { readonly files: readonly RunFiles[]; readonly leftOut: readonly LeftOut[] } {
   const all = composeStacks(view).flatMap((stack) =>
     projectPathsOf(view, stack).flatMap((project) => (project.isSkipped ? [] : { stack, project })),
   )
@@ -54,7 +54,7 @@ export function plannedFiles(view: View): { readonly files: readonly RunFiles[];
 }
 
 /** `compose down` keeps a stack's volumes in backups, but no service mounts its project files any more. */
-function filesOfRemoved(view: View): readonly LeftOut[] {
+function filesOfRemoved(view: StoreView): readonly LeftOut[] {
   const removed = [...view.retainedServices()].flatMap((retained) =>
     retained.removed === undefined
       ? []
@@ -76,7 +76,7 @@ function filesOfRemoved(view: View): readonly LeftOut[] {
 }
 
 /** The mounts of the project files that the last backup could not read. Pure. */
-export function unsavedFiles(view: View): readonly LeftOut[] {
+export function unsavedFiles(view: StoreView): readonly LeftOut[] {
   return [...view.stackNodes()].flatMap((stack) =>
     (stack.unsaved.length === 0 ? [] : projectPathsOf(view, stack)).flatMap((project) => {
       const { why } = stack.unsaved.find(({ path }) => path === project.path) ?? {}
@@ -87,7 +87,7 @@ export function unsavedFiles(view: View): readonly LeftOut[] {
 
 /** One tar archive, and then the outcome. The stack's record keeps a failure, which makes it a listed problem. */
 export async function* archiveFiles(
-  deps: FeatureDeps & { readonly bulk: Bulk },
+  deps: FeatureDeps & { readonly bulk: BulkTransport },
   { path, ...of }: StackRef & { readonly path: string },
   signal: AbortSignal,
 ): AsyncGenerator<FilesItem> {
@@ -115,7 +115,7 @@ export async function* archiveFiles(
   yield why === undefined ? { type: 'archived', omissions } : { type: 'unsaved', why, cure: cureOf(store.view(), of, path) }
 }
 
-function cureOf(view: View, of: StackRef, path: string): string {
+function cureOf(view: StoreView, of: StackRef, path: string): string {
   const holder = knownBackups(view.backupHistory()).find(({ saved }) => saved.includes(checksumOfFiles({ ...of, path })))
   return `fix that, or back it up on its host${holder === undefined ? '' : `; the backup ${holder.run} has an earlier version`}`
 }

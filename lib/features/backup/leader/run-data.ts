@@ -15,7 +15,7 @@ import type { Node } from '../../../model/nodes/node.js'
 import { isTerminal, taskId } from '../../../model/tasks/task.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
 import type { GroupItem } from '../../../protocol/contract/data/off-site.js'
-import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { activeTransferOf, groupOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
@@ -35,13 +35,13 @@ const stuckMs = 600_000
 
 export class BackupRunData {
   readonly waiting: WaitingBackups
-  readonly #deps: FeatureDeps & { readonly bulk: Bulk }
+  readonly #deps: FeatureDeps & { readonly bulk: BulkTransport }
   /** The ids of the copies that have a reader. */
   readonly #held = new Set<string>()
   readonly #unpaused: UnpausedData
   #loop: ControllerLoop | undefined
 
-  constructor(deps: FeatureDeps & { readonly bulk: Bulk }) {
+  constructor(deps: FeatureDeps & { readonly bulk: BulkTransport }) {
     this.#deps = deps
     this.waiting = new WaitingBackups(deps.clock)
     this.#unpaused = new UnpausedData(deps)

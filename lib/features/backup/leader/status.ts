@@ -7,7 +7,7 @@ import { ageText } from '../../../model/data/transfer.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
 import type { BackupStatus } from '../../../protocol/contract/data/off-site.js'
 import { newestBackupOf } from '../../../protocol/store/resources/backup/restore-points.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { labelOf } from '../off-site/manifest.js'
 import { omissionsOf } from './left-out.js'
 import { endOfBackupPause, endOfMissedMounts, findBackupPauses, findCarelessScripts, findMissedMounts } from './mount-problems.js'
@@ -19,7 +19,7 @@ export const backupProblems = {
 }
 
 /** The part that every viewer may read. */
-export function backupStatus(view: View, wallMs: number): BackupStatus {
+export function backupStatus(view: StoreView, wallMs: number): BackupStatus {
   const [record, history] = [view.backupSchedule(), view.backupHistory()]
   const { good, running, ended, verified } = history
   const lastGood = good?.run && { name: good.run, startedAt: new Date(good.atMs), sizeBytes: good.sizeBytes }
@@ -45,7 +45,7 @@ export function backupStatus(view: View, wallMs: number): BackupStatus {
 }
 
 /** Names the data that no known backup holds. Services can be deployed again, so they alone do not count as data. */
-export function unsavedData(view: View): readonly string[] {
+export function unsavedData(view: StoreView): readonly string[] {
   const { good } = view.backupHistory()
   const names = savedBindings(view).filter((binding) => !newestBackupOf(view, binding) && !view.volume(binding)?.isUnchanged)
   const tables = { secrets: view.secrets(), keys: view.keys(''), queues: view.queues.all() }

@@ -18,7 +18,7 @@ import type { Node } from '../../../model/nodes/node.js'
 import { taskId } from '../../../model/tasks/task.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
 import type { GroupItem } from '../../../protocol/contract/data/off-site.js'
-import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import { changesIn, PermanentMirrorError } from '../../../runtime/files/mirror/changes.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
@@ -44,11 +44,11 @@ interface ArchiveWarnings {
 }
 
 export class UnpausedData {
-  readonly #deps: FeatureDeps & { readonly bulk: Bulk }
+  readonly #deps: FeatureDeps & { readonly bulk: BulkTransport }
   /** The bindings whose command runs. Two at once would share their temporary files. */
   readonly #running = new Set<string>()
 
-  constructor(deps: FeatureDeps & { readonly bulk: Bulk }) {
+  constructor(deps: FeatureDeps & { readonly bulk: BulkTransport }) {
     this.#deps = deps
   }
 

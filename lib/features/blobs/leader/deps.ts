@@ -4,14 +4,14 @@ import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { type StoredBlob, shortDigest } from '../../../model/data/blob.js'
 import type { BlobLocation } from '../../../protocol/contract/data/blobs.js'
 import { type BlobStoreCaller, blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
-import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import type { Store } from '../../../protocol/store/store.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { liveHolders } from './placement.js'
 
 export interface BlobDeps extends Pick<ControlDeps, 'clock' | 'logger' | 'node' | 'openSecret'> {
   readonly store: Pick<Store, 'view' | 'submit' | 'onChange' | 'onWrite' | 'time'>
-  readonly bulk: Bulk
+  readonly bulk: BulkTransport
   readonly callBlobStore: BlobStoreCaller
   /** Resolves once a majority has confirmed that this manager still leads. */
   confirm(): Promise<void>
@@ -21,7 +21,12 @@ export interface BlobDeps extends Pick<ControlDeps, 'clock' | 'logger' | 'node' 
  * The reader's own copy comes first. Other readers are spread over the holders.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if no node that is up has a copy
  */
-export function blobLocationFor(view: View, blob: StoredBlob, reader: string, openSecret: BlobDeps['openSecret']): BlobLocation {
+export function blobLocationFor(
+  view: StoreView,
+  blob: StoredBlob,
+  reader: string,
+  openSecret: BlobDeps['openSecret'],
+): BlobLocation {
   const { digest, sizeBytes, file, image } = blob
   const live = liveHolders(view, blob)
   if (file === undefined || live.length === 0) {
@@ -41,7 +46,7 @@ export function blobLocationFor(view: View, blob: StoredBlob, reader: string, op
 }
 
 /** For `catch`: names the node in the error of its blob store. */
-export function ofNode(view: View, node: string): (cause: unknown) => never {
+export function ofNode(view: StoreView, node: string): (cause: unknown) => never {
   const name = view.node(node)?.name ?? node
   return (cause) => {
     throw cause instanceof SkeinError

@@ -12,7 +12,7 @@ import { slotsComingTo } from '../../../control/orchestrator/volumes/targets.js'
 import { blobBytesMax, blobReservedMs, blobsOfTask, type StoredBlob } from '../../../model/data/blob.js'
 import { isTerminal, taskId } from '../../../model/tasks/task.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
-import type { Params, Result } from '../../../protocol/contract/control.js'
+import type { MethodParams, MethodResult } from '../../../protocol/contract/control.js'
 import type { blobMethods } from '../../../protocol/contract/data/blobs.js'
 import { makeSealKey } from '../../../protocol/security/index.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -99,7 +99,7 @@ function rejectSize(size: number): void {
 /** By digest, the node to receive it. An upload stays where it has begun. The leader comes next, because that saves a hop. */
 async function receiversOf(
   deps: BlobHandlerDeps,
-  missing: Params<'blobs.reserve'>['blobs'],
+  missing: MethodParams<'blobs.reserve'>['blobs'],
   { namespace, signal = deps.term() }: CallContext,
 ): Promise<ReadonlyMap<string, string>> {
   if (missing.length === 0) return new Map()
@@ -124,7 +124,7 @@ async function receiversOf(
 }
 
 /** @throws {SkeinError} ERR_SKEIN_STORAGE if every node that could take a second copy has a full disk */
-function copiesOf(deps: BlobHandlerDeps, digests: readonly string[], namespace: string): Result<'blobs.await'> {
+function copiesOf(deps: BlobHandlerDeps, digests: readonly string[], namespace: string): MethodResult<'blobs.await'> {
   const [view, controller] = [deps.store.view(), deps.blobController()]
   const blobStores = blobStoresOf(view)
   let why: string | undefined

@@ -14,8 +14,8 @@ import {
   pausedSinceRestore,
   withLayers,
 } from '../../../protocol/store/resources/blob/queries.js'
-import { reclaims } from '../../../protocol/store/resources/namespace/history.js'
-import type { View } from '../../../protocol/store/view.js'
+import { canReclaimHistory } from '../../../protocol/store/resources/namespace/history.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 const copiesWanted = 2
 const reportedMax = 5
@@ -28,7 +28,7 @@ export interface BlobPlan {
   readonly dueAtMs: number
 }
 
-export function planBlobs(view: View, nowMs: number): BlobPlan {
+export function planBlobs(view: StoreView, nowMs: number): BlobPlan {
   const needed = neededBlobs(view)
   const reserved = [...view.blobs()].filter((blob) => !needed.has(blob) && blob.reservedUntilMs > nowMs)
   const retained = new Set([...needed, ...reserved.flatMap(({ digest, namespace }) => withLayers(view, [digest], namespace))])
@@ -43,15 +43,16 @@ export function planBlobs(view: View, nowMs: number): BlobPlan {
 }
 
 /** Below level 6, `blobs.collect` spares no namespace. */
-function mayCollect(view: View, retained: ReadonlySet<StoredBlob>): boolean {
+function mayCollect(view: StoreView, retained: ReadonlySet<StoredBlob>): boolean {
   const paused = pausedSinceRestore(view)
   return (
-    paused.size === 0 || (reclaims(view) && [...view.blobs()].some((blob) => !retained.has(blob) && !paused.has(blob.namespace)))
+    paused.size === 0 ||
+    (canReclaimHistory(view) && [...view.blobs()].some((blob) => !retained.has(blob) && !paused.has(blob.namespace)))
   )
 }
 
 /** A single copy is reported only if another node could take a second. */
-export function reportBlobs(view: View): BlobReport {
+export function reportBlobs(view: StoreView): BlobReport {
   const [uses, blobStores] = [[...blobUses(view)], blobStoresOf(view)]
   const usesOf = (isLacking: (blob: StoredBlob) => boolean): BlobReport['lost'] => {
     const names = describeBlobUses(uses.filter(({ blob }) => isLacking(blob)))
@@ -64,7 +65,7 @@ export function reportBlobs(view: View): BlobReport {
 }
 
 /** The nodes that may hold blobs, now or once they have registered: those with directories first, then the least burdened. */
-export function blobStoresOf(view: View): readonly Node[] {
+export function blobStoresOf(view: StoreView): readonly Node[] {
   const storedBytes = new Map<string, number>()
   for (const { holders, sizeBytes } of view.blobs())
     for (const node of holders) storedBytes.set(node, (storedBytes.get(node) ?? 0) + sizeBytes)
@@ -75,24 +76,24 @@ export function blobStoresOf(view: View): readonly Node[] {
 }
 
 /** A node that is silent for a moment still counts. */
-export function liveHolders(view: View, { holders }: StoredBlob): readonly Node[] {
+export function liveHolders(view: StoreView, { holders }: StoredBlob): readonly Node[] {
   return holders.flatMap((id) => view.node(id) ?? []).filter(({ state }) => state !== 'down')
 }
 
 /** The blob stores on which a further copy would make the blob safer. */
-export function takersOf(view: View, blob: StoredBlob, blobStores: readonly Node[]): readonly Node[] {
+export function takersOf(view: StoreView, blob: StoredBlob, blobStores: readonly Node[]): readonly Node[] {
   const live = liveHolders(view, blob)
   if (live.filter(isDurable).length >= copiesWanted) return []
   return blobStores.filter((node) => !blob.holders.includes(node.id) && (isDurable(node) || live.length < copiesWanted))
 }
 
 /** A holder that is down stays on record while its copy could be missed. */
-function surplusHolders(view: View, blob: StoredBlob): readonly string[] {
+function surplusHolders(view: StoreView, blob: StoredBlob): readonly string[] {
   const best = safeHolders(view, blob).slice(-copiesWanted)
   return blob.holders.filter((id) => (best.length === copiesWanted ? !best.includes(id) : view.node(id) === undefined))
 }
 
-function safeHolders(view: View, blob: StoredBlob): readonly string[] {
+function safeHolders(view: StoreView, blob: StoredBlob): readonly string[] {
   return liveHolders(view, blob).flatMap((node) => (node.state === 'ready' && isDurable(node) ? node.id : []))
 }
 
@@ -103,7 +104,7 @@ function safeHolders(view: View, blob: StoredBlob): readonly string[] {
  * @param collected Files whose records this leader saw go. While a restore lacks blobs, other unknown files stay.
  */
 export function compareStore(
-  view: View,
+  view: StoreView,
   node: string,
   { listed, before, busy }: Readonly<Record<'listed' | 'before' | 'busy', ReadonlySet<string>>>,
   collected: ReadonlySet<string> = new Set(),

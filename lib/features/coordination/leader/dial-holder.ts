@@ -4,9 +4,9 @@ import { deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import type { DialResult } from '../../../control/dispatcher/exit-probes.js'
 import type { MembershipView } from '../../../control/dispatcher/index.js'
-import { type Lease, reserveMs } from '../../../model/apps/lease.js'
+import { type LeaseRecord, reserveMs } from '../../../model/apps/lease.js'
 import { afterFairly } from '../../../overlay/transport/index.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 export interface DialDeps {
   readonly clock: Clock
@@ -24,12 +24,12 @@ export async function dialBriefly({ clock, dial }: Omit<DialDeps, 'membership'>,
 }
 
 /** The node's port may accept connections, but not for the process that held the lease. */
-export function hasRestarted({ membership }: DialDeps, { node, epoch }: Pick<Lease, 'node' | 'epoch'>): boolean {
+export function hasRestarted({ membership }: DialDeps, { node, epoch }: Pick<LeaseRecord, 'node' | 'epoch'>): boolean {
   return (membership?.presentStart?.(node) ?? epoch) > epoch
 }
 
 /** The `reserveMs` with which an expired lease ends. Undefined if its jobs move as after a crash. */
-export async function reserveMsOf(deps: DialDeps, view: View, id: string): Promise<number | undefined> {
+export async function reserveMsOf(deps: DialDeps, view: StoreView, id: string): Promise<number | undefined> {
   const lease = view.leases.lease(id)
   if (!lease?.mayBlock || view.queues.countHeldBy(id) === 0 || hasRestarted(deps, lease)) return undefined
   const node = view.node(lease.node)

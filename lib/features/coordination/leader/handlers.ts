@@ -3,14 +3,14 @@
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { CommandWriter } from '../../../control/manager/api/writer.js'
-import { keyIn, leaseId, nameKey, type Run, reserveMs } from '../../../model/apps/lease.js'
+import { keyIn, leaseId, nameKey, reserveMs, type WorkRun } from '../../../model/apps/lease.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import type { LeaseResponse, leaseMethods } from '../../../protocol/contract/apps/leases.js'
 import type { LeaseChange } from '../../../protocol/store/resources/lease/ops.js'
 import { leaseEnded } from '../../../protocol/store/resources/lease/ops.js'
 import { hasHandBack } from '../../../protocol/store/resources/lease/queries.js'
 import { namespacesSeen } from '../../../protocol/store/resources/namespace/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { dialBriefly } from './dial-holder.js'
 import { grantOf, type LeaseController, type LeaseControllerDeps } from './lease-controller.js'
 import { presentDuties } from './present-duties.js'
@@ -30,7 +30,7 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<CommandWriter, '
   const { store, clock, electionMs } = deps
   const write = (change: LeaseChange, context: CallContext) =>
     submit([{ wallMs: clock.wallMs(), ...change, ...inNamespace(context.namespace) }], context)
-  const runsOf = (ticket: string, { namespace }: CallContext): readonly Run[] => {
+  const runsOf = (ticket: string, { namespace }: CallContext): readonly WorkRun[] => {
     const { leases } = store.view()
     const claim = leases.claim(keyIn(namespace, ticket))
     return (claim && leases.duty(nameKey(claim))?.runs) ?? []
@@ -126,13 +126,13 @@ async function acceptingAddress(deps: LeaseDeps, node: string): Promise<string> 
 }
 
 /** The holder is added here, because the outcome that `apply` stores must be the same in every release. */
-function withHolder(view: View, queue: string, error: unknown): unknown {
+function withHolder(view: StoreView, queue: string, error: unknown): unknown {
   const [claim] = view.leases.queue(queue)
   if (claim === undefined || !isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || error.detail.what !== 'held') return error
   return new SkeinError(error.code, error.message, { ...error.detail, holder: view.node(claim.node)?.name ?? claim.node })
 }
 
-function failuresInRow(runs: readonly Run[]): number {
+function failuresInRow(runs: readonly WorkRun[]): number {
   let failures = 0
   for (const { outcome, startedMs, endedMs } of runs) {
     if (endedMs === undefined) continue

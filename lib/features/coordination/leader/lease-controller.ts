@@ -10,10 +10,10 @@ import { pause } from '../../../base/pause.js'
 import { queueMicrotask } from '../../../base/timers.js'
 import { ExitProbes } from '../../../control/dispatcher/exit-probes.js'
 import type { Controller } from '../../../control/manager/controllers/leadership.js'
-import { deathGraceMs, type Lease, nameKey, ticketKey } from '../../../model/apps/lease.js'
+import { deathGraceMs, type LeaseRecord, nameKey, ticketKey } from '../../../model/apps/lease.js'
 import { settledUntil, timeToRepeat } from '../../../model/apps/schedule-history.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
-import type { Grant } from '../../../protocol/contract/apps/leases.js'
+import type { ClaimGrant } from '../../../protocol/contract/apps/leases.js'
 import { leaseEnded } from '../../../protocol/store/resources/lease/ops.js'
 import type { LeaseRow, LeaseView } from '../../../protocol/store/resources/lease/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
@@ -33,7 +33,7 @@ const spreadAfterMs = 200
 const endAgainMs = 200
 
 interface Tracked {
-  readonly lease: Lease
+  readonly lease: LeaseRecord
   cancelExpiry?: () => void
   cancelDeath?: () => void
   expiresMs: number
@@ -107,7 +107,7 @@ export class LeaseController implements Controller {
   }
 
   /** Yields the lease's current grants, then each new grant. Ends with the lease or the term, or when a new stream opens. */
-  async *follow(id: string, namespace: string, signal: AbortSignal | undefined): AsyncGenerator<Grant> {
+  async *follow(id: string, namespace: string, signal: AbortSignal | undefined): AsyncGenerator<ClaimGrant> {
     const tracked = this.#tracked.get(id)
     if (tracked === undefined || namespaceOf(tracked.lease) !== namespace || signal?.aborted) return
     const feed: Feed = { sent: 0, unsent: new Set([...this.#leases.claimsOfLease(id)].map(ticketKey)) }
@@ -181,7 +181,7 @@ export class LeaseController implements Controller {
     })
   }
 
-  #track(lease: Lease): Tracked {
+  #track(lease: LeaseRecord): Tracked {
     const tracked: Tracked = { lease, expiresMs: 0, suspectedMs: 0, isEnding: false, feed: undefined }
     this.#tracked.set(lease.id, tracked)
     this.#extend(tracked)
@@ -255,7 +255,7 @@ export class LeaseController implements Controller {
 }
 
 /** Null if the claim waits or is gone. */
-export function grantOf(leases: LeaseView, key: string): Grant | null {
+export function grantOf(leases: LeaseView, key: string): ClaimGrant | null {
   const claim = leases.claim(key)
   if (claim?.fence === undefined) return null
   const grant = { ticket: claim.ticket, fence: claim.fence, shouldYield: false }

@@ -1,12 +1,19 @@
 /** Turns claims and duty records into the list that users see. Pure. */
 
-import { type Claim, type DutyRecord, keyIn, type Run, type Skip, skipReasons } from '../../../model/apps/lease.js'
+import {
+  type DutyRecord,
+  keyIn,
+  type LeaseClaim,
+  type SkippedRange,
+  skipReasons,
+  type WorkRun,
+} from '../../../model/apps/lease.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Claimant, Duty, DutyRun } from '../../../protocol/contract/apps/leases.js'
 import { runsRetained } from '../../../protocol/store/resources/lease/run-ops.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
-export function presentDuties(view: View, namespace: string, only: 'lock' | undefined): readonly Duty<number>[] {
+export function presentDuties(view: StoreView, namespace: string, only: 'lock' | undefined): readonly Duty<number>[] {
   const { leases } = view
   const kinds = new Map([...leases.dutiesIn(namespace), ...leases.claimsIn(namespace)].map(({ name, kind }) => [name, kind]))
   const wanted = [...kinds].filter(([, kind]) => only === undefined || kind === only).sort(([a], [b]) => (a < b ? -1 : 1))
@@ -26,16 +33,16 @@ export function presentDuties(view: View, namespace: string, only: 'lock' | unde
   })
 }
 
-function claimant(view: View, { node, sinceMs }: Claim): Claimant {
+function claimant(view: StoreView, { node, sinceMs }: LeaseClaim): Claimant {
   return { node, nodeName: view.node(node)?.name ?? node, since: new Date(sinceMs) }
 }
 
-function history(view: View, { runs, skips = [] }: DutyRecord): readonly DutyRun<number>[] {
+function history(view: StoreView, { runs, skips = [] }: DutyRecord): readonly DutyRun<number>[] {
   const all = [...runs.map((run) => presentRun(view, run)), ...skips.map((skip) => presentSkip(view, skip))]
   return all.sort((a, b) => b.fence - a.fence).slice(0, runsRetained)
 }
 
-function presentSkip(view: View, { node, fence, atMs, fromMs, toMs, why }: Skip): DutyRun<number> {
+function presentSkip(view: StoreView, { node, fence, atMs, fromMs, toMs, why }: SkippedRange): DutyRun<number> {
   return {
     node,
     nodeName: view.node(node)?.name ?? node,
@@ -49,7 +56,7 @@ function presentSkip(view: View, { node, fence, atMs, fromMs, toMs, why }: Skip)
   }
 }
 
-function presentRun(view: View, { node, fence, outcome, startedMs, endedMs, forMs, error }: Run): DutyRun<number> {
+function presentRun(view: StoreView, { node, fence, outcome, startedMs, endedMs, forMs, error }: WorkRun): DutyRun<number> {
   return {
     node,
     nodeName: view.node(node)?.name ?? node,

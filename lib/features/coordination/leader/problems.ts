@@ -10,7 +10,7 @@ import {
 } from '../../../control/manager/problem-outcome.js'
 import { failedRuns } from '../../../model/apps/failed-runs.js'
 import { type DutyRecord, nameKey } from '../../../model/apps/lease.js'
-import { span } from '../../../model/nodes/host-measures.js'
+import { formatRoundedDuration } from '../../../model/nodes/host-measures.js'
 import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 
 /** Work that failed again and again may have recovered once it has run this much longer than twice its last attempt. */
@@ -81,7 +81,7 @@ function ofHungRun({ view, wallMs }: ProblemContext, duty: DutyRecord): FoundPro
     kind: 'duty',
     severity: 'warning',
     title: `Schedule ${qualifiedName(duty, duty.name)} misses its times`,
-    detail: `its run on ${view.node(run.node)?.name ?? 'a client'} has not finished after ${span(wallMs - run.startedMs)}`,
+    detail: `its run on ${view.node(run.node)?.name ?? 'a client'} has not finished after ${formatRoundedDuration(wallMs - run.startedMs)}`,
     remedy: 'restart that process if the run hangs; timeoutMs ends such runs',
     scope: namespaceOf(duty),
     graceMs: overrunMs,

@@ -1,5 +1,5 @@
 /** Chooses the singletons and schedules that should move to a peer with fewer of them. Pure. */
-import { type Claim, nameKey, ticketKey } from '../../../model/apps/lease.js'
+import { type LeaseClaim, nameKey, ticketKey } from '../../../model/apps/lease.js'
 import type { LeaseView } from '../../../protocol/store/resources/lease/tables.js'
 
 /**
@@ -8,8 +8,8 @@ import type { LeaseView } from '../../../protocol/store/resources/lease/tables.j
  */
 export function planYields(leases: LeaseView, namespace: string, yielding: ReadonlySet<string>): readonly string[] {
   const planned = new Map<string, number>()
-  const load = (claim: Claim): number => planned.get(`${claim.kind} ${claim.node}`) ?? leases.load(claim)
-  const add = (claim: Claim, by: number) => planned.set(`${claim.kind} ${claim.node}`, load(claim) + by)
+  const load = (claim: LeaseClaim): number => planned.get(`${claim.kind} ${claim.node}`) ?? leases.load(claim)
+  const add = (claim: LeaseClaim, by: number) => planned.set(`${claim.kind} ${claim.node}`, load(claim) + by)
   const contested = [...leases.dutiesIn(namespace)].flatMap((duty) => {
     const [holder, ...waiting] = leases.queue(nameKey(duty))
     const isMovable = holder?.kind === 'singleton' || holder?.kind === 'schedule'

@@ -5,7 +5,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import { isCheckpointDue, plainName } from '../../../model/apps/machine.js'
 import type { MachineOp } from '../../../protocol/store/resources/machine/ops.js'
-import type { Accepted, Store, SubmitOptions } from '../../../protocol/store/store.js'
+import type { AcceptedOutcome, Store, SubmitOptions } from '../../../protocol/store/store.js'
 import type { MachineCopy } from '../index.js'
 
 export interface CheckpointDeps {
@@ -13,7 +13,7 @@ export interface CheckpointDeps {
   readonly clock: Clock
   readonly logger: Logger
   /** Writes through the leader, and resolves once this manager's tables include the write. */
-  submit(ops: readonly MachineOp[], options: SubmitOptions): Promise<Accepted>
+  submit(ops: readonly MachineOp[], options: SubmitOptions): Promise<AcceptedOutcome>
   /** Asks the leader for a checkpoint by any copy that can take one. */
   refresh(name: string): Promise<unknown>
   /** Aborts when this manager's role changes. */

@@ -1,6 +1,6 @@
 /** Chooses the copy that serves a machine. One version of the app's code applies all commands of the tail. Pure. */
 
-import type { Machine } from '../../../model/apps/machine.js'
+import type { MachineRecord } from '../../../model/apps/machine.js'
 import type { CopyReport } from '../index.js'
 
 /** The leader's own copy comes first in every list, and wins ties. */
@@ -8,7 +8,7 @@ export interface CopyCandidate extends CopyReport {
   readonly node: string
 }
 
-type Versions = Pick<Machine, 'version' | 'checkpoint' | 'tailCommands'>
+type Versions = Pick<MachineRecord, 'version' | 'checkpoint' | 'tailCommands'>
 
 export type CopyChoice =
   | { readonly type: 'serve'; readonly node: string }

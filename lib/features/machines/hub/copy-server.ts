@@ -8,7 +8,7 @@ import type { CallHead } from '../../../protocol/contract/call.js'
 import { countdown, invalidOption } from '../../../protocol/contract/call-options.js'
 import { unknownOutcome } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
-import { type Accepted, rejectionOf } from '../../../protocol/store/index.js'
+import { type AcceptedOutcome, rejectionOf } from '../../../protocol/store/index.js'
 import { checkCapacityForCommand, fullTailRejection } from '../../../protocol/store/resources/machine/ops.js'
 import {
   briefRestoreMs,
@@ -169,7 +169,12 @@ export class CopyServer {
 }
 
 /** Writes the command, unless an earlier attempt of this request did. */
-async function append(deps: MachineDeps, checkpoints: Checkpoints, proposal: Proposal, left: () => CallHead): Promise<Accepted> {
+async function append(
+  deps: MachineDeps,
+  checkpoints: Checkpoints,
+  proposal: Proposal,
+  left: () => CallHead,
+): Promise<AcceptedOutcome> {
   const { store } = deps
   const { requestId, by = 'client', signal } = left()
   try {

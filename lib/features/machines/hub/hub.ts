@@ -9,7 +9,7 @@ import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
 import type { MachineOp } from '../../../protocol/store/resources/machine/ops.js'
-import type { Accepted, SubmitOptions } from '../../../protocol/store/store.js'
+import type { AcceptedOutcome, SubmitOptions } from '../../../protocol/store/store.js'
 import type { RaftRunner } from '../../../raft/runner/index.js'
 import type { OwnMachines } from '../index.js'
 import { CopyServer } from './copy-server.js'
@@ -149,11 +149,11 @@ export class MachineHub {
   }
 
   /** Resolves once this manager's tables include the write. */
-  #submit(ops: readonly MachineOp[], options: SubmitOptions): Promise<Accepted> {
+  #submit(ops: readonly MachineOp[], options: SubmitOptions): Promise<AcceptedOutcome> {
     return this.#deps.leading() ? this.#deps.store.submit(ops, options) : this.#submitThroughLeader(ops, options)
   }
 
-  async #submitThroughLeader(ops: readonly MachineOp[], options: SubmitOptions): Promise<Accepted> {
+  async #submitThroughLeader(ops: readonly MachineOp[], options: SubmitOptions): Promise<AcceptedOutcome> {
     const { random, raft } = this.#deps
     const { requestId = makeId(random), deadlineMs = writeMs, by, signal } = options
     const accepted = await this.#call(this.#leader(), 'write', { ops }, { requestId, deadlineMs, by, ...(signal && { signal }) })

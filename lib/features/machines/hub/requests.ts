@@ -3,10 +3,10 @@
 import { array, boolean, bytes, natural, number, object, optional, read, string, tagged } from '../../../base/wire/decode.js'
 import type { MachineResponse } from '../../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
-import type { Params, Result } from '../../../protocol/contract/control.js'
+import type { MethodParams, MethodResult } from '../../../protocol/contract/control.js'
 import { readerOf } from '../../../protocol/store/operation.js'
 import { type MachineOp, machineOps } from '../../../protocol/store/resources/machine/ops.js'
-import type { Accepted } from '../../../protocol/store/store.js'
+import type { AcceptedOutcome } from '../../../protocol/store/store.js'
 import type { CopyReport } from '../index.js'
 
 /** With `isLastResort`, a copy that cannot serve waits or explains itself. Otherwise the response is null. */
@@ -19,13 +19,13 @@ export interface MachineCalls {
   /** From the leader. Null if the manager lacks the machine. */
   report: [{ readonly name: string }, CopyReport | null]
   /** Tries the copy's codec on a command, and writes nothing. Null if the copy cannot serve. */
-  decode: [Params<'machines.propose'>, 'decodes' | 'rejects' | null]
-  propose: [Serve & Params<'machines.propose'>, Result<'machines.propose'> | null]
-  query: [Serve & Params<'machines.query'>, MachineResponse | null]
+  decode: [MethodParams<'machines.propose'>, 'decodes' | 'rejects' | null]
+  propose: [Serve & MethodParams<'machines.propose'>, MethodResult<'machines.propose'> | null]
+  query: [Serve & MethodParams<'machines.query'>, MachineResponse | null]
   /** Writes a checkpoint that includes every command so far. */
   checkpoint: [{ readonly name: string }, null]
   /** To the leader. */
-  write: [{ readonly ops: readonly MachineOp[] }, Accepted]
+  write: [{ readonly ops: readonly MachineOp[] }, AcceptedOutcome]
   /** Asks for a checkpoint by the version that applied the tail. `none`: no running manager has that version. */
   refresh: [{ readonly name: string }, 'done' | 'none']
 }

@@ -8,9 +8,9 @@ import { plainName } from '../../../model/apps/machine.js'
 import type { CopyFault, MachineResponse } from '../../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import { countdown } from '../../../protocol/contract/call-options.js'
-import type { Params, Result } from '../../../protocol/contract/control.js'
+import type { MethodParams, MethodResult } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
-import type { Accepted, Store } from '../../../protocol/store/index.js'
+import type { AcceptedOutcome, Store } from '../../../protocol/store/index.js'
 import {
   type CopyCandidate,
   type CopyChoice,
@@ -52,7 +52,7 @@ export class MachineRouter {
     this.#deps = deps
   }
 
-  async propose(params: Params<'machines.propose'>, head: CallHead): Promise<Result<'machines.propose'>> {
+  async propose(params: MethodParams<'machines.propose'>, head: CallHead): Promise<MethodResult<'machines.propose'>> {
     const { name, version = 0 } = params
     const left = countdown(this.#deps.clock, head)
     const switching = this.#switches.get(name)
@@ -78,7 +78,7 @@ export class MachineRouter {
     )
   }
 
-  async query(params: Params<'machines.query'>, head: CallHead): Promise<MachineResponse> {
+  async query(params: MethodParams<'machines.query'>, head: CallHead): Promise<MachineResponse> {
     const left = countdown(this.#deps.clock, head)
     return await this.#route(params.name, chooseForQuery, left, (node, isLastResort) =>
       this.#deps.call(node, 'query', { ...params, isLastResort }, left()),
@@ -86,7 +86,7 @@ export class MachineRouter {
   }
 
   /** Writes for the copy of another manager. */
-  async write({ ops }: MachineCalls['write'][0], { requestId, deadlineMs, by = 'leader' }: CallHead): Promise<Accepted> {
+  async write({ ops }: MachineCalls['write'][0], { requestId, deadlineMs, by = 'leader' }: CallHead): Promise<AcceptedOutcome> {
     const append = ops.find((op) => op.op === 'machine.append')
     // A manager that wakes from a pause must not add a command whose proposer has been refused since.
     if (append !== undefined && !this.#delegated.has(requestId))

@@ -4,7 +4,7 @@ import { nodeLevelOf } from '../../../model/level.js'
 import {
   closedPortRemedy,
   type DialReport,
-  dependants,
+  dependentWorkers,
   describeCut,
   dialLevel,
   dialRemedy,
@@ -73,7 +73,7 @@ export function undiallableNodes({ nodes, dials }: DoctorContext): readonly Node
 function dependantIssues({ nodes, next }: DoctorContext, { dials }: DialReport): readonly CheckIssue[] {
   const managers = nodes.filter(({ role, state }) => role === 'manager' && state !== 'down')
   const ids = managers.map(({ id }) => id)
-  const byManager = dependants(ids, dials)
+  const byManager = dependentWorkers(ids, dials)
   const workersOf = (id: string) =>
     among(nodes, byManager.get(id) ?? []).filter(({ availability, tasks }) => availability !== 'drain' || tasks > 0)
   const cutOff = ids.length < 2 ? [] : nodes.filter((node) => ids.every((id) => workersOf(id).includes(node)))

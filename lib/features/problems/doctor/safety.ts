@@ -8,7 +8,7 @@
 import { formatMemory } from '../../../base/text/size-text.js'
 import { findLevel, softwareOf } from '../../../model/level.js'
 import { portsOf } from '../../../model/nodes/dials.js'
-import { type HostMeasure, hostMeasures, isPast, span } from '../../../model/nodes/host-measures.js'
+import { formatRoundedDuration, type HostMeasure, hostMeasures, isPast } from '../../../model/nodes/host-measures.js'
 import { lockedOutRemedy } from '../../../model/nodes/node.js'
 import { remedyUnlessLagging } from '../../../model/nodes/overload.js'
 import { describeStall, isStalled, stalledDiskRemedy } from '../../../model/nodes/stalled-disk.js'
@@ -155,7 +155,8 @@ function findCertificates(context: DoctorContext): Finding {
   const renewing = nodes.filter(({ id }) => authority.waitingFor.includes(id))
   return findMeasured(context, {
     check: 'certificates',
-    fine: (least) => `the first expires in ${span(nodes.reduce((first, node) => Math.min(first, leftMs(node)), least))}`,
+    fine: (least) =>
+      `the first expires in ${formatRoundedDuration(nodes.reduce((first, node) => Math.min(first, leftMs(node)), least))}`,
     without: 'none is shown',
     more: [
       ...nodeIssues(expired, 'certificates-expired', lockedOutRemedy),
@@ -180,7 +181,7 @@ function findClocks(context: DoctorContext): Finding {
   const missing = context.nodes.filter(({ load }) => load !== undefined && isTelling(load) && load.clockAheadMs === undefined)
   return findMeasured(context, {
     check: 'clocks',
-    fine: (most) => `within ${span(most)} of the leader's`,
+    fine: (most) => `within ${formatRoundedDuration(most)} of the leader's`,
     without: 'not compared yet',
     more: nodeIssues(missing, 'clocks-uncompared', 'try again in a minute', unknownIssue),
   })
@@ -189,7 +190,7 @@ function findClocks(context: DoctorContext): Finding {
 function findSyncs(context: DoctorContext): Finding {
   return findMeasured(context, {
     check: 'log',
-    fine: (most) => `written and synced within ${span(most)}`,
+    fine: (most) => `written and synced within ${formatRoundedDuration(most)}`,
     without: 'nothing was written yet',
     more: nodeIssues(
       context.nodes.filter(({ load }) => isStalled(load)),

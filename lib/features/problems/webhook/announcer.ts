@@ -1,14 +1,14 @@
 /** Sends the changes that are due, one message at a time, and records each delivery. */
 
 import type { Clock } from '../../../base/clock.js'
-import type { Notice } from '../../../model/problem.js'
+import type { SentAlert } from '../../../model/problem.js'
 import type { Problem } from '../../../protocol/contract/insight/problems.js'
 import { type EpisodeChange, noticeOf, ProblemEpisodes } from './episodes.js'
 
 /** Where the problems are recorded whose end the receiver is owed. */
 export interface NoticeStore {
-  notices(): readonly Notice[]
-  record(began: readonly Notice[], ended: readonly string[]): Promise<unknown>
+  notices(): readonly SentAlert[]
+  record(began: readonly SentAlert[], ended: readonly string[]): Promise<unknown>
 }
 
 export interface AnnouncerDeps {

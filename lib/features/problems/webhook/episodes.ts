@@ -5,7 +5,7 @@
  * time. The hold time doubles with each return of the problem, so a flapping problem soon is one long episode.
  */
 
-import type { Notice } from '../../../model/problem.js'
+import type { SentAlert } from '../../../model/problem.js'
 import type { Problem } from '../../../protocol/contract/insight/problems.js'
 
 export const episodeTimes = {
@@ -27,7 +27,7 @@ const changesMax = 50
 
 export type EpisodeChange =
   | { readonly type: 'began'; readonly problem: Problem }
-  | { readonly type: 'ended'; readonly notice: Notice; readonly absentForMs: number; readonly reason?: string | undefined }
+  | { readonly type: 'ended'; readonly notice: SentAlert; readonly absentForMs: number; readonly reason?: string | undefined }
 
 interface Episode {
   /** Undefined for a notice of an earlier leader, until the problem is seen. */
@@ -54,7 +54,7 @@ export class ProblemEpisodes {
    * @param listed The list of problems.
    * @param present The ids of all problems, including those that are now part of another entry. They have not ended.
    */
-  observe(listed: readonly Problem[], present: ReadonlySet<string>, notices: readonly Notice[], nowMs: number): void {
+  observe(listed: readonly Problem[], present: ReadonlySet<string>, notices: readonly SentAlert[], nowMs: number): void {
     const noticed = new Set(notices.map(({ id }) => id))
     for (const id of noticed) if (!this.#open.has(id)) this.#open.set(id, { problem: undefined, presentMs: 0, lastSeenMs: nowMs })
     for (const problem of listed) {
@@ -83,7 +83,7 @@ export class ProblemEpisodes {
    * What the next message should say. It stays due until `notices` shows its delivery.
    * @param reasons By id, why problems were closed without evidence of recovery.
    */
-  due(notices: readonly Notice[], reasons?: ReadonlyMap<string, string>): readonly EpisodeChange[] {
+  due(notices: readonly SentAlert[], reasons?: ReadonlyMap<string, string>): readonly EpisodeChange[] {
     const nowMs = this.#checkedAtMs
     const sentAs = new Map(notices.map(({ id, severity }) => [id, severity]))
     const began = [...this.#open].flatMap(([id, { problem, presentMs, criticalMs = 0 }]): EpisodeChange[] => {
@@ -116,6 +116,6 @@ export class ProblemEpisodes {
   }
 }
 
-export function noticeOf({ id, kind, severity, title, since, namespace }: Problem): Notice {
+export function noticeOf({ id, kind, severity, title, since, namespace }: Problem): SentAlert {
   return { id, kind, severity, title, sinceMs: since.getTime(), ...(namespace !== undefined && { namespace }) }
 }

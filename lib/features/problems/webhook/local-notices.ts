@@ -1,7 +1,7 @@
 /** The notice of a lost quorum. The store cannot take it then, so the manager that sent it keeps it on its own disk. */
 
 import { makeKey, type Storage } from '../../../base/storage/index.js'
-import type { Notice } from '../../../model/problem.js'
+import type { SentAlert } from '../../../model/problem.js'
 import type { NoticeStore } from './announcer.js'
 
 const key = makeKey('webhook', 'quorum')
@@ -9,7 +9,7 @@ const key = makeKey('webhook', 'quorum')
 export class LocalNotices implements NoticeStore {
   readonly #storage: Storage
   readonly #receiver: string
-  #notices: readonly Notice[] = []
+  #notices: readonly SentAlert[] = []
 
   private constructor(storage: Storage, receiver: string) {
     this.#storage = storage
@@ -21,18 +21,18 @@ export class LocalNotices implements NoticeStore {
     const noticeStore = new LocalNotices(storage, receiver)
     const stored = await storage
       .get(key)
-      .then((bytes) => bytes && (JSON.parse(Buffer.from(bytes).toString()) as { receiver: string; notices: Notice[] }))
+      .then((bytes) => bytes && (JSON.parse(Buffer.from(bytes).toString()) as { receiver: string; notices: SentAlert[] }))
       .catch(() => undefined)
     if (stored?.receiver === receiver) noticeStore.#notices = stored.notices
     return noticeStore
   }
 
-  notices(): readonly Notice[] {
+  notices(): readonly SentAlert[] {
     return this.#notices
   }
 
   /** There is only one such problem, so a delivery either begins it or ends it. */
-  async record(began: readonly Notice[]): Promise<void> {
+  async record(began: readonly SentAlert[]): Promise<void> {
     this.#notices = began
     const value = Buffer.from(JSON.stringify({ receiver: this.#receiver, notices: began }))
     // A hung or full disk must not hold up the next alert. Without the record, a restart repeats this one or omits its end.

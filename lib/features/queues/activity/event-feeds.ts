@@ -6,7 +6,7 @@
 import type { Clock } from '../../../base/clock.js'
 import type { LabelledBacklog } from '../../../model/apps/backlog-pages.js'
 import { namespaceOfKey } from '../../../model/apps/lease.js'
-import { Backlog } from '../../../model/apps/topic-backlog.js'
+import { MessageBacklog } from '../../../model/apps/topic-backlog.js'
 import type { EventPage, EventPosition } from '../../../protocol/contract/apps/queues.js'
 import { WakeFeed } from '../leader/feed.js'
 
@@ -33,7 +33,7 @@ export interface EventDeps {
 interface Channel {
   /** The id of its namespace. */
   readonly owner: string
-  readonly backlog: Backlog<RecordedEvent>
+  readonly backlog: MessageBacklog<RecordedEvent>
   /** By the queue's key. */
   readonly recordings: Map<string, Recording>
 }
@@ -78,7 +78,7 @@ export class EventFeeds {
   /** The first page comes at once, and tells the reader that it is listening. */
   follow(queue: string, from: EventPosition | undefined, signal: AbortSignal | undefined): AsyncIterable<EventPage> {
     const owner = this.#ownerOf(queue)
-    const channel: Channel = this.#channels.get(owner) ?? { owner, backlog: new Backlog(), recordings: new Map() }
+    const channel: Channel = this.#channels.get(owner) ?? { owner, backlog: new MessageBacklog(), recordings: new Map() }
     const recording = channel.recordings.get(queue) ?? this.#newRecording(queue)
     const isResumed = from?.recording === recording.id
     const reader: Reader = { feed: new WakeFeed(), after: isResumed && from.index < recording.last ? from.index : undefined }

@@ -9,7 +9,7 @@ import { tenantsBacklogBytesMax } from '../../../model/apps/topic.js'
 import { namespaceRemoved } from '../../../model/tenants/namespace.js'
 import type { ActivityUpdate, EventPage, EventPosition, QueueEvent } from '../../../protocol/contract/apps/queues.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { Backlogs } from '../../topics/handover.js'
 import { ActivityStore } from './activity-store.js'
 import { type ChannelLabel, EventFeeds, type RecordedEvent } from './event-feeds.js'
@@ -32,8 +32,8 @@ interface ActivityLabel extends ChannelLabel {
 export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
   readonly updates = new ActivityStore()
   readonly events: EventFeeds
-  readonly #view: () => View
-  readonly #observed: View
+  readonly #view: () => StoreView
+  readonly #observed: StoreView
   readonly #unobserve: () => void
   /** The writes since the last flush that have not been undone. */
   readonly #writes: Write[] = []
@@ -41,7 +41,7 @@ export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
   #early: [queue: string, event: QueueEvent, version: number][] | undefined = []
   #inheritedVersion = 0
 
-  constructor(view: () => View, clock: Clock, term: number) {
+  constructor(view: () => StoreView, clock: Clock, term: number) {
     this.#view = view
     this.events = new EventFeeds({
       clock,

@@ -3,8 +3,8 @@
 import { keyIn } from '../../../model/apps/lease.js'
 import { workerOf } from '../../../model/apps/queue.js'
 import type { WorkerNotice } from '../../../protocol/contract/apps/queues.js'
-import type { Params } from '../../../protocol/contract/control.js'
-import { nextFor, startable } from '../../../protocol/store/resources/queue/queries.js'
+import type { MethodParams } from '../../../protocol/contract/control.js'
+import { countStartableJobs, nextFor } from '../../../protocol/store/resources/queue/queries.js'
 import type { QueueView } from '../../../protocol/store/resources/queue/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { WakeFeed } from './feed.js'
@@ -82,7 +82,7 @@ export class ConnectedWorkers {
   }
 
   /** Each item has all that the worker must know. So a mark also makes up for an item that was lost. */
-  follow(queue: string, request: Params<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
+  follow(queue: string, request: MethodParams<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
     const [{ lease, worker, concurrency: free, wasBlocked = false }, feed] = [request, new WakeFeed()]
     // The previous leader may have taken jobs for it, and died before the worker heard of them.
     const mustExchange = this.#queues.countHeldBy(lease) > 0
@@ -142,7 +142,7 @@ export class ConnectedWorkers {
 
   /** Wakes as many idle workers as the jobs need. Returns when to check again. */
   wake(queue: string, nowMs: number): number {
-    let jobs = startable(this.#queues, queue, nowMs)
+    let jobs = countStartableJobs(this.#queues, queue, nowMs)
     const workers = jobs === 0 ? [] : this.#of(queue)
     for (const { woken } of workers) if (woken !== undefined && woken.untilMs > nowMs) jobs -= woken.jobs
     for (const follower of workers) {
@@ -203,7 +203,7 @@ export class ConnectedWorkers {
 
   #noticeFor(queue: string, { lease, mustExchange }: Follower): WorkerNotice {
     const [queues, nowMs] = [this.#queues, this.#deps.store.time.now()]
-    const next = startable(queues, queue, nowMs) > 0 ? nextFor(queues, queue, lease) : undefined
+    const next = countStartableJobs(queues, queue, nowMs) > 0 ? nextFor(queues, queue, lease) : undefined
     const [isReady, leaseMs] = [mustExchange || next !== undefined, next?.tries.leaseMsMin]
     const revoked = revocationsFor(lease, queues.index(queue).revoked)
     if (leaseMs !== undefined && leaseMs > (this.#deps.store.view().leases.lease(lease)?.ttlMs ?? leaseMs))

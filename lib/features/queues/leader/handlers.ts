@@ -9,13 +9,13 @@ import { keyIn, nameKey } from '../../../model/apps/lease.js'
 import { jobsPerCommand, type QueueJobState, type QueueRecord } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { queueMethods } from '../../../protocol/contract/apps/queues.js'
-import type { Params } from '../../../protocol/contract/control.js'
+import type { MethodParams } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
 import { namespacesSeen } from '../../../protocol/store/resources/namespace/queries.js'
-import { emptyQueue } from '../../../protocol/store/resources/queue/moves.js'
 import { hasJobControl, jobAsOf } from '../../../protocol/store/resources/queue/queries.js'
+import { emptyQueue } from '../../../protocol/store/resources/queue/transitions.js'
 import { responsesOf, transactionOps } from '../../kv/handlers.js'
 import type { BacklogHandover } from '../../topics/handover.js'
 import type { JobActivity } from '../activity/job-activity.js'
@@ -48,7 +48,11 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
   const present = (record: QueueRecord) =>
     presentQueue(record, store.view(), store.time.peek(), controller()?.workers.workersOf(nameKey(record)) ?? 0)
 
-  const add = async (queue: string, { requestId, ...entry }: Params<'queues.add'>['entries'][number], context: CallContext) => {
+  const add = async (
+    queue: string,
+    { requestId, ...entry }: MethodParams<'queues.add'>['entries'][number],
+    context: CallContext,
+  ) => {
     // Each entry is a request of its own, and its retry may arrive in another batch.
     const fingerprints = fingerprintsOf('queues.add', { queue, entries: [{ requestId, ...entry }] })
     const own = { ...context, requestId: requestIdIn(store.view(), context.namespace, requestId), fingerprints }

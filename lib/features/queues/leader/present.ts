@@ -25,13 +25,13 @@ import type {
   TakenJob,
 } from '../../../protocol/contract/apps/queues.js'
 import type { Store } from '../../../protocol/store/store.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { ActivityStore } from '../activity/activity-store.js'
 
 type Source = Pick<Store, 'view' | 'time'>
 
 /** @param nowMs In the leader's time. */
-export function presentQueue(record: QueueRecord, view: View, nowMs: number, workers: number): QueueStatus {
+export function presentQueue(record: QueueRecord, view: StoreView, nowMs: number, workers: number): QueueStatus {
   const { name, namespace, isPaused, settings, added, completed, failed, lost, dead } = record
   const index = view.queues.index(nameKey(record))
   const schedules = view.queues.schedules.countOf(nameKey(record))

@@ -11,7 +11,7 @@ import { keyIn, nameKey } from '../../../model/apps/lease.js'
 import { isRevoked, type JobRecord, jobsPerCommand } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { type EventPage, type JobEnding, queueMarkMs, type WorkerNotice } from '../../../protocol/contract/apps/queues.js'
-import type { Params } from '../../../protocol/contract/control.js'
+import type { MethodParams } from '../../../protocol/contract/control.js'
 import { noLease } from '../../../protocol/store/resources/queue/job.js'
 import { jobAsOf, nextToDrop } from '../../../protocol/store/resources/queue/queries.js'
 import { moreStartsAtMs } from '../../../protocol/store/resources/queue/rate.js'
@@ -85,7 +85,11 @@ export class QueueController implements Controller {
     this.workers.stop()
   }
 
-  async *follow(queue: string, request: Params<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
+  async *follow(
+    queue: string,
+    request: MethodParams<'queues.follow'>,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<WorkerNotice> {
     if (this.#isStopped) return
     this.#startMarks()
     yield* this.workers.follow(queue, request, signal)
@@ -93,7 +97,7 @@ export class QueueController implements Controller {
 
   /** The tables must include every job that was acknowledged before the call. */
   async *results(
-    { queue: name, ids, 'versions?': versions }: Params<'queues.results'>,
+    { queue: name, ids, 'versions?': versions }: MethodParams<'queues.results'>,
     namespace: string,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<JobEnding[]> {
@@ -113,7 +117,7 @@ export class QueueController implements Controller {
   }
 
   async *events(
-    { queue, 'after?': after }: Params<'queues.events'>,
+    { queue, 'after?': after }: MethodParams<'queues.events'>,
     namespace: string,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<EventPage> {

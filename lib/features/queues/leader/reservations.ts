@@ -5,7 +5,7 @@
 
 import { pause } from '../../../base/pause.js'
 import { reserveMs } from '../../../model/apps/lease.js'
-import type { Reservation } from '../../../model/apps/queue.js'
+import type { JobReservation } from '../../../model/apps/queue.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { type DialDeps, hasRestarted } from '../../coordination/leader/dial-holder.js'
 
@@ -26,7 +26,7 @@ export class JobReservations {
   }
 
   /** Takes all reservations of the tables. None ends every watch. */
-  watch(reservations: readonly Reservation[]): void {
+  watch(reservations: readonly JobReservation[]): void {
     const times = new Map(reservations.map(({ lease, forMs }) => [lease, forMs]))
     for (const [lease, { forMs, over }] of this.#watched) {
       if (times.get(lease) === forMs) continue
@@ -40,7 +40,7 @@ export class JobReservations {
     }
   }
 
-  async #wait(reservation: Reservation, over: AbortSignal): Promise<void> {
+  async #wait(reservation: JobReservation, over: AbortSignal): Promise<void> {
     const [{ clock }, { forMs }] = [this.#deps, reservation]
     // A holder that has closed its lease may be a client, which has no address.
     if (forMs < reserveMs.blocked) return await pause(clock, forMs, over)
@@ -49,13 +49,13 @@ export class JobReservations {
     while (!over.aborted && clock.now() < endMs && (await this.#mayBeAlive(reservation)))
   }
 
-  async #mayBeAlive(holder: Reservation): Promise<boolean> {
+  async #mayBeAlive(holder: JobReservation): Promise<boolean> {
     const address = this.#deps.store.view().node(holder.node)?.address
     if (address === undefined || hasRestarted(this.#deps, holder)) return false
     return ['accepting', 'local'].includes(await this.#deps.dial(address))
   }
 
-  async #release({ lease }: Reservation, over: AbortSignal): Promise<void> {
+  async #release({ lease }: JobReservation, over: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps
     while (!over.aborted) {
       // Raft may be busy or have no quorum. If the term ends, the next leader takes over.

@@ -1,7 +1,7 @@
 /** Fires the schedules that are due. It has no timer while there is no schedule. */
 import { type ControllerDeps, type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import { wakeMsOf } from '../../../model/apps/job-schedule.js'
-import type { Firing } from '../../../protocol/store/resources/queue/schedule-ops.js'
+import type { ScheduleFiring } from '../../../protocol/store/resources/queue/schedule-ops.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { firingsAt } from './plan.js'
 
@@ -20,7 +20,7 @@ export function jobScheduleController(deps: ControllerDeps & { readonly store: P
     subscribe: (wake) => [store.onWrite(['queueSchedule'], () => wake())],
     async round({ view: { queues }, submit }) {
       const [wallMs, endMs] = [Math.floor(clock.wallMs()), clock.now() + planMsMax]
-      const firings: Firing[] = []
+      const firings: ScheduleFiring[] = []
       for (const firing of firingsAt(queues.schedules, wallMs)) {
         firings.push(firing)
         if (clock.now() > endMs) break

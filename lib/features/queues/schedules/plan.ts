@@ -1,9 +1,15 @@
 /** Decides which schedules fire, and when they are due next. Pure. */
 import { nextCronMs } from '../../../model/apps/cron.js'
-import { type JobScheduleRecord, type Span, spanAround, type Timing, wakeMsOf } from '../../../model/apps/job-schedule.js'
+import {
+  type JobScheduleRecord,
+  type ScheduleSpan,
+  type ScheduleTiming,
+  spanAround,
+  wakeMsOf,
+} from '../../../model/apps/job-schedule.js'
 import { jobsPerCommand } from '../../../model/apps/queue.js'
 import type { ScheduleIndexView } from '../../../protocol/store/resources/queue/schedule-index.js'
-import type { Firing } from '../../../protocol/store/resources/queue/schedule-ops.js'
+import type { ScheduleFiring } from '../../../protocol/store/resources/queue/schedule-ops.js'
 
 type NextCron = typeof nextCronMs
 
@@ -11,7 +17,12 @@ type NextCron = typeof nextCronMs
 const setBackMs = 1_000
 
 /** The first time after `nowMs` that has not fired. */
-export function firstDueMs(timing: Timing, used: readonly Span[], nowMs: number, next = nextCronMs): number | undefined {
+export function firstDueMs(
+  timing: ScheduleTiming,
+  used: readonly ScheduleSpan[],
+  nowMs: number,
+  next = nextCronMs,
+): number | undefined {
   if (!('cron' in timing)) return nowMs + timing.everyMs
   for (let afterMs = nowMs; ; ) {
     const dueMs = next(timing.cron, timing.timezone, afterMs)
@@ -22,7 +33,7 @@ export function firstDueMs(timing: Timing, used: readonly Span[], nowMs: number,
 }
 
 /** The firings of one command. Each is computed only when it is read. */
-export function* firingsAt(schedules: ScheduleIndexView, nowMs: number): Generator<Firing> {
+export function* firingsAt(schedules: ScheduleIndexView, nowMs: number): Generator<ScheduleFiring> {
   const setBack = leading(
     (count) => schedules.lastPlanned(count),
     (schedule) => isSetBack(schedule, nowMs),
@@ -53,7 +64,7 @@ function stepOf(
   act: 'fire' | 'replan',
   nowMs: number,
   next: NextCron,
-): Pick<Firing, 'act' | 'nextMs' | 'isAfterGap'> {
+): Pick<ScheduleFiring, 'act' | 'nextMs' | 'isAfterGap'> {
   const { timing, used, dueMs = Number.POSITIVE_INFINITY } = schedule
   // The job was delayed, and is due by the corrected clock too.
   if (act === 'replan' && dueMs <= nowMs) return { act, nextMs: dueMs, isAfterGap: schedule.isAfterGap }

@@ -1,8 +1,8 @@
 /** Validates what an app passes to `schedule`. Pure. */
 import { defaultTimezone } from '../../../model/apps/cron.js'
-import { isScheduleId, scheduleIdMessage, type Timing } from '../../../model/apps/job-schedule.js'
+import { isScheduleId, type ScheduleTiming, scheduleIdMessage } from '../../../model/apps/job-schedule.js'
 import { rejectUnknownOptions } from '../../../protocol/contract/call-options.js'
-import type { Params } from '../../../protocol/contract/control.js'
+import type { MethodParams } from '../../../protocol/contract/control.js'
 import { checkCron, invalidOptionError, unexpectedOptionError } from '../../coordination/duty-options.js'
 import { defaultOptions, newJobOf, numberOf } from '../input.js'
 import type { JobDefaults, ScheduleOptions } from '../types.js'
@@ -16,7 +16,7 @@ export function scheduleOf(
   data: unknown,
   o: ScheduleOptions,
   defaults: JobDefaults,
-): Omit<Params<'queues.schedule'>, 'queue'> {
+): Omit<MethodParams<'queues.schedule'>, 'queue'> {
   if (!isScheduleId(id)) throw unexpectedOptionError(label, 'id', scheduleIdMessage, id)
   rejectUnknownOptions(`${label}: job`, o.job, ['group', ...defaultOptions])
   return {
@@ -26,7 +26,7 @@ export function scheduleOf(
   }
 }
 
-function timingOf(label: string, { cron, timezone, everyMs }: ScheduleOptions): Timing {
+function timingOf(label: string, { cron, timezone, everyMs }: ScheduleOptions): ScheduleTiming {
   if ((cron === undefined) === (everyMs === undefined)) throw invalidOptionError(label, 'cron', 'expected either cron or everyMs')
   if (cron === undefined) {
     if (timezone !== undefined) throw invalidOptionError(label, 'timezone', 'only a cron expression has a time zone; remove it')

@@ -1,7 +1,7 @@
 /** Chooses whose rules read a stack's files, and the stack's name. An upgrade must not change a deployed stack. Pure. */
 
 import { SkeinError } from '../../../base/errors.js'
-import type { StackMode, StackReading } from '../../../model/stacks/stack-mode.js'
+import type { StackMode, StackModeInfo } from '../../../model/stacks/stack-mode.js'
 
 export interface DialectOptions {
   readonly mode?: StackMode | undefined
@@ -17,7 +17,7 @@ export interface DialectCandidate {
   readonly mode?: StackMode | undefined
 }
 
-export interface DeployedDialect extends StackReading {
+export interface DeployedDialect extends StackModeInfo {
   /** The stack has only its history. */
   readonly isDown: boolean
 }

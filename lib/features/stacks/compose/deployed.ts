@@ -4,7 +4,7 @@ import { isSkeinError } from '../../../base/errors.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
-import { memoryOf, type StackReading } from '../../../model/stacks/stack-mode.js'
+import { memoryOf, type StackModeInfo } from '../../../model/stacks/stack-mode.js'
 import type { DeployedDialect } from './choose-dialect.js'
 
 /**
@@ -25,7 +25,7 @@ interface Client<Call> {
     list(filter: { readonly labels: Record<string, string> }, call: Call): Promise<Listed<{ readonly spec: ServiceSpec }>>
   }
   readonly stacks: {
-    history(stack: string, call: Call): Promise<Listed<Partial<StackReading> & { readonly services: readonly unknown[] }>>
+    history(stack: string, call: Call): Promise<Listed<Partial<StackModeInfo> & { readonly services: readonly unknown[] }>>
   }
 }
 

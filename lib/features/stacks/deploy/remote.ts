@@ -9,7 +9,7 @@ import { ownImageViolation, remoteDriverViolations } from '../../../model/spec/r
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { InNamespace } from '../../../model/tenants/namespace.js'
-import { invalid } from '../../../model/validate.js'
+import { invalidSpecError } from '../../../model/validate.js'
 import { invalidStackError, originOf } from '../compose/load-from.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, or ERR_SKEIN_INVALID_SPEC for a stack without files */
@@ -29,7 +29,7 @@ export async function rejectUnsupportedOnRemote(flow: Workflow, stack: Stack, ow
   const [first] = problems
   if (first === undefined) return
   const origin = originOf(stack)
-  if (origin === undefined) throw invalid(first.path, `${first.name}: ${first.why}`, undefined)
+  if (origin === undefined) throw invalidSpecError(first.path, `${first.name}: ${first.why}`, undefined)
   const placed = problems.map((problem) => ({ ...origin.locationOf(problem), why: problem.why }))
   throw invalidStackError(
     origin.files,

@@ -6,8 +6,8 @@ import {
   endsProven,
   isMigrationStep,
   nextStep,
-  type Step,
-  type StepResult,
+  type ReleaseStep,
+  type ReleaseStepResult,
   writtenBy,
 } from '../../../model/stacks/release-run.js'
 import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
@@ -20,7 +20,7 @@ import { awaitPreviousRuns, isQueued } from './queued-reruns.js'
 export type ReportedRun = NonNullable<ReleaseReading['run']>
 
 /** True for a step in which the leader waits for services, and has a verdict on them. */
-export function isProof(step: Step | undefined): boolean {
+export function isProof(step: ReleaseStep | undefined): boolean {
   return step?.type === 'prove' || isMigrationStep(step)
 }
 
@@ -75,7 +75,7 @@ export class RunReport {
     if (wait) this.#record.ended.push(...(await waitUntilEnded(this.#flow, removed)))
   }
 
-  #report(run: ReportedRun, step: Step, { service, error, warning }: StepResult): void {
+  #report(run: ReportedRun, step: ReleaseStep, { service, error, warning }: ReleaseStepResult): void {
     const { intent, steps } = run
     const record = this.#record
     const note = (text: string): void => this.#flow.note('handover', text)

@@ -7,7 +7,7 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { keyOf, membersNamed } from '../../../model/stacks/members.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { modeOfService, type StackMode } from '../../../model/stacks/stack-mode.js'
-import { claimsOf, contest } from '../../../model/traffic/handover.js'
+import { claimsConflict, claimsOf } from '../../../model/traffic/handover.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { namesUsed } from '../compose/generations.js'
@@ -89,7 +89,7 @@ export function rejectConflicts(
       const [wanted, was] = [claimsOf(spec), running.get(spec.name)]
       const had = was && claimsOf(was.spec, was.ports)
       const volume = wanted.volumes.find((each) => claimed.volumes.includes(each) && !stillWanted.includes(each))
-      const takesAddress = contest(wanted, claimed) && !(had && contest(had, claimed))
+      const takesAddress = claimsConflict(wanted, claimed) && !(had && claimsConflict(had, claimed))
       const taken = takesAddress ? 'a route or port' : volume && !had?.volumes.includes(volume) && `the volume ${volume}`
       if (taken)
         throw rejection(`${spec.name} would take ${taken} from ${holder.name}`, `deploy ${keyOf(stack, holder.name)} too`)

@@ -10,7 +10,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { DeployFence } from '../../../model/stacks/release.js'
-import { builderPrefix, constrained, pinOf, withPin } from '../../../model/stacks/retained-service.js'
+import { builderPrefix, pinOf, withConstraint, withPin } from '../../../model/stacks/retained-service.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
 import type { BuildSpec, BuiltImage } from '../../../protocol/contract/data/images.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -111,7 +111,7 @@ export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack, 
       const spec = { ...user, task: { ...user.task, image: name, ...(stored && { localImage: { name, ids: {}, stored } }) } }
       const stays = !built.isPushed && stored === undefined
       // Pinned at once, because the next build may move the same tag.
-      specs.set(spec.name, await withImagePinned(flow, stays ? constrained(spec, `${builderPrefix}${built.node}`) : spec))
+      specs.set(spec.name, await withImagePinned(flow, stays ? withConstraint(spec, `${builderPrefix}${built.node}`) : spec))
       const hint = 'to run it anywhere, name a registry in `image`'
       if (stays) flow.note('image', `${spec.name} stays on ${built.nodeName}, which built its image; ${hint}`)
     }

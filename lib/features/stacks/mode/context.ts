@@ -10,12 +10,12 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import type { Volume } from '../../../protocol/contract/data/volumes.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
-import type { HostSurvey } from '../../../protocol/contract/stack-survey.js'
+import type { StackHostSurvey } from '../../../protocol/contract/stack-survey.js'
 
 export type SurveyedHost = NodeAttributes &
   Pick<Node, 'state' | 'availability' | 'tasks'> &
-  Required<Omit<HostSurvey, 'node' | 'awaited'>> &
-  Pick<HostSurvey, 'awaited'>
+  Required<Omit<StackHostSurvey, 'node' | 'awaited'>> &
+  Pick<StackHostSurvey, 'awaited'>
 
 export interface ModeContext {
   readonly hosts: readonly SurveyedHost[]

@@ -27,8 +27,12 @@ import { storedWarnings, warningsOf } from '../../../model/stacks/release-warnin
 import { rejectViolations } from '../../../model/tenants/isolation.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { releaseRunMethods } from '../../../protocol/contract/release-runs.js'
-import { measured } from '../../../protocol/store/resources/release/capture.js'
-import { displaced, overtakingOfRemoval, rejectOvertaken } from '../../../protocol/store/resources/release/fence-ops.js'
+import { measureSpec } from '../../../protocol/store/resources/release/capture.js'
+import {
+  overtakingOfRemoval,
+  rejectOvertaken,
+  supersededDeployError,
+} from '../../../protocol/store/resources/release/fence-ops.js'
 import { rejectedImagesOf } from '../rejected-images.js'
 import { evaluateRelease } from '../release-result.js'
 import { submittedIntent } from './submission.js'
@@ -72,15 +76,15 @@ export function releaseRunHandlers({
         const ref = { ...stackIn(stack, context), id }
         const release = view().releasesOf(ref).at(-1)
         rejectOvertaken(view(), { ...ref, place })
-        if (release?.id !== id) throw displaced(view(), ref)
+        if (release?.id !== id) throw supersededDeployError(view(), ref)
         const specs = checked(params.specs, context)
         const planner = new ReleasePlanner(submittedIntent(view(), release, { ...params, specs }))
         rejectImpossible(planner, stack, context)
         const { role: _role, ...submitter } = context.principal
         const rejectedImages = rejectedImagesOf(view(), ref, store.time.peek()).slice(-builtImagesMax)
         const run: ReleaseRun = {
-          intent: mapSpecs(planner.intent, (spec) => measured(spec).digest),
-          takeovers: planner.takeovers.map((each) => ({ ...each, undo: measured(each.undo).digest })),
+          intent: mapSpecs(planner.intent, (spec) => measureSpec(spec).digest),
+          takeovers: planner.takeovers.map((each) => ({ ...each, undo: measureSpec(each.undo).digest })),
           steps: planner.steps(),
           results: [],
           place,

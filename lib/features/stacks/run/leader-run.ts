@@ -11,7 +11,7 @@ import { idFrom } from '../../../control/manager/api/object-id.js'
 import { type ControllerLoop, type ControllerRound, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { startedTasksOf } from '../../../control/orchestrator/index.js'
-import { clipped } from '../../../model/event.js'
+import { truncateEventText } from '../../../model/event.js'
 import { levelOf } from '../../../model/level.js'
 import { OptionWarnings } from '../../../model/option-warnings.js'
 import { awaitsCompletion, isScheduled, migrationStepsLevel } from '../../../model/spec/migration.js'
@@ -23,8 +23,8 @@ import {
   mapSpecs,
   nextStep,
   type ReleaseRun,
-  type Step,
-  type StepResult,
+  type ReleaseStep,
+  type ReleaseStepResult,
   writtenBy,
 } from '../../../model/stacks/release-run.js'
 import { cancelledRunLevel } from '../../../model/tasks/job-run.js'
@@ -36,7 +36,7 @@ import type { Principal } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { rejectionOfKey } from '../../../protocol/store/resources/access-key/queries.js'
 import { servicesOfStack } from '../../../protocol/store/resources/release/capture.js'
-import { displaced, overtakingOf } from '../../../protocol/store/resources/release/fence-ops.js'
+import { overtakingOf, supersededDeployError } from '../../../protocol/store/resources/release/fence-ops.js'
 import { isMigration } from '../../../protocol/store/resources/service/migrations.js'
 import { awaitMigrations } from './await-migrations.js'
 import { OpenRelease } from './open-release.js'
@@ -100,7 +100,7 @@ class LeaderRun {
   }
 
   /** A migration that has not begun when its release gives up must not change the schema later, with nobody watching. */
-  #cancellations(run: ReleaseRun, step: Step, op: Op): readonly Op[] {
+  #cancellations(run: ReleaseRun, step: ReleaseStep, op: Op): readonly Op[] {
     if (op.op !== 'release.fail' || !isMigrationStep(step) || !givingUpCodes.includes(op.failure.error.code)) return []
     if (levelOf(this.#deps.store.view().cluster) < cancelledRunLevel) return []
     const written = writtenBy(run, 'write', 'retry')
@@ -115,7 +115,7 @@ class LeaderRun {
   }
 
   /** Resolves with the operation that records the step's result. */
-  async #attempt(record: Release, run: ReleaseRun, step: Step): Promise<Op> {
+  async #attempt(record: Release, run: ReleaseRun, step: ReleaseStep): Promise<Op> {
     const { store } = this.#deps
     const done = { op: 'release.step', ...this.#ref, at: run.results.length } as const
     const stop = new AbortController()
@@ -173,9 +173,9 @@ class LeaderRun {
   }
 
   /** The warnings of a wait are those of its services, which each follower finds itself. */
-  #warningOf({ warnings }: Workflow, step: Step): { readonly warning?: string } {
+  #warningOf({ warnings }: Workflow, step: ReleaseStep): { readonly warning?: string } {
     const text = 'name' in step ? warnings.at(-1)?.text : undefined
-    return text === undefined ? {} : { warning: clipped(text) }
+    return text === undefined ? {} : { warning: truncateEventText(text) }
   }
 
   /** Another deploy has opened a release. If it never writes, this release resumes. */
@@ -184,11 +184,11 @@ class LeaderRun {
   }
 
   /** After a cancellation or the deadline, updates are still written, but nothing is stopped, awaited or pruned. */
-  #blockerFor(step: Step): SkeinError | undefined {
+  #blockerFor(step: ReleaseStep): SkeinError | undefined {
     const { type, phase } = step
     const { store, clock } = this.#deps
     const [view, run, { stack }] = [store.view(), this.#read()?.run, this.#ref]
-    if (run === undefined) return displaced(view, this.#ref)
+    if (run === undefined) return supersededDeployError(view, this.#ref)
     if (run.failure !== undefined || type === 'end') return undefined
     const { key } = run.submitter
     const rejection =
@@ -232,7 +232,7 @@ class LeaderRun {
   }
 
   /** The successor starts with the replicas that the load needed, if its bounds and the quota allow them. */
-  async #scale({ name, like }: Extract<Step, { type: 'scale' }>): Promise<void> {
+  async #scale({ name, like }: Extract<ReleaseStep, { type: 'scale' }>): Promise<void> {
     const service = this.#deps.store.view().serviceByName(name, this.#ref.namespace)
     if (service?.autoscaled === undefined) return
     const {
@@ -250,7 +250,7 @@ class LeaderRun {
       })
   }
 
-  #flowOf(run: ReleaseRun, step: Step, o: Call): Workflow {
+  #flowOf(run: ReleaseRun, step: ReleaseStep, o: Call): Workflow {
     const { clock, logger } = this.#deps
     const calls = callsOver(
       this.#callerOf(run, step, () => this.#warningOf(flow, step)),
@@ -276,7 +276,11 @@ class LeaderRun {
   }
 
   /** Calls the ordinary handlers as the submitter, so that namespace policy, quotas and the audit trail apply to each step. */
-  #callerOf({ submitter, results, failure }: ReleaseRun, step: Step, warning: () => Pick<StepResult, 'warning'>): ControlCaller {
+  #callerOf(
+    { submitter, results, failure }: ReleaseRun,
+    step: ReleaseStep,
+    warning: () => Pick<ReleaseStepResult, 'warning'>,
+  ): ControlCaller {
     const { store, clock } = this.#deps
     const [control, { namespace }, { key, ...named }] = [this.#deps.control(), this.#ref, submitter]
     const handover = (step.type === 'write' || step.type === 'restart') && { keeps: this.#planner.addressesRetainedBy(step.name) }
@@ -315,6 +319,6 @@ class LeaderRun {
 }
 
 /** Updates continue after Ctrl-C or a timeout, and so does the wait for their migration. A stopped service must not wait that long. */
-function outlastsCaller({ takeovers }: ReleaseRun, step: Step): boolean {
+function outlastsCaller({ takeovers }: ReleaseRun, step: ReleaseStep): boolean {
   return isMigrationStep(step) && takeovers.length === 0
 }

@@ -4,7 +4,7 @@ import { completionGate, policyOf } from '../../../control/orchestrator/index.js
 import type { Service } from '../../../model/spec/service.js'
 import type { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { awaitedVersions, type MigrationStep, type RunProgress } from '../../../model/stacks/release-run.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 export type MigrationStepStatus =
   | { readonly state: 'passed' | 'running' }
@@ -13,7 +13,7 @@ export type MigrationStepStatus =
   | { readonly state: 'stuck'; readonly reason: string; readonly deadlineMs: number; readonly isPausing: boolean }
 
 export function migrationStepStatus(
-  view: View,
+  view: StoreView,
   planner: ReleasePlanner,
   run: RunProgress,
   step: MigrationStep,

@@ -4,20 +4,20 @@ import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/erro
 import { isPromotionError } from '../../../control/client/follow/canary-wait.js'
 import { timeoutCodes } from '../../../control/client/waiting/goals.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { clipped } from '../../../model/event.js'
+import { truncateEventText } from '../../../model/event.js'
 import type { Note } from '../../../model/stacks/note.js'
 import { claimMs, type Release, type ReleaseStage, releaseResultsLevel } from '../../../model/stacks/release.js'
 import { storedWarnings } from '../../../model/stacks/release-warnings.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
-import type { Params } from '../../../protocol/contract/control.js'
+import type { MethodParams } from '../../../protocol/contract/control.js'
 import { levelOfCluster, releasesOver, withoutHistory } from '../releases.js'
 
 /** The last report has its own deadline, because that of the deploy may be used up. An aborted caller waits for it. */
 const lastReportWithinMs = 800
 
 /** A deploy of a stack, which has read the store at the version `since`. */
-type Attempt = Pick<Params<'releases.begin'>, 'stack' | 'since' | 'place'>
+type Attempt = Pick<MethodParams<'releases.begin'>, 'stack' | 'since' | 'place'>
 
 export class OpenRelease {
   /** Undefined where the cluster keeps no releases, and for a deploy that changes nothing. */
@@ -31,7 +31,7 @@ export class OpenRelease {
   #warningCount = 0
 
   /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy of the stack has written since it was read */
-  static async begin(flow: Workflow, params: Params<'releases.begin'>): Promise<OpenRelease> {
+  static async begin(flow: Workflow, params: MethodParams<'releases.begin'>): Promise<OpenRelease> {
     const begun = await releasesOver(flow.calls).begin(params, flow.call).catch(withoutHistory)
     return new OpenRelease(flow, params, begun ?? undefined)
   }
@@ -155,7 +155,7 @@ export class OpenRelease {
       outcome === 'failed' &&
       (await levelOfCluster(this.#flow, this.#lastCall).catch(() => 0)) >= releaseResultsLevel
     const ofError = hasCode && error instanceof SkeinError && { code: error.code }
-    await this.#end({ stage: 'partial', outcome, reason: isAborted ? '' : clipped(firstLine), ...ofError })
+    await this.#end({ stage: 'partial', outcome, reason: isAborted ? '' : truncateEventText(firstLine), ...ofError })
   }
 
   /** Stores the warnings that are new since the last call. Never rejects, because the caller has them in its result. */
@@ -169,7 +169,7 @@ export class OpenRelease {
   }
 
   /** Never rejects. Without this report, the cluster evaluates the release by its services. */
-  async #end(report: Omit<Params<'releases.report'>, 'stack' | 'id'>): Promise<void> {
+  async #end(report: Omit<MethodParams<'releases.report'>, 'stack' | 'id'>): Promise<void> {
     if (this.#ref === undefined || this.#hasEnded) return
     this.#hasEnded = true
     await releasesOver(this.#flow.calls)

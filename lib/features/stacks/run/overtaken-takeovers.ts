@@ -6,15 +6,15 @@
 import { isCurrent } from '../../../control/orchestrator/index.js'
 import type { Service, ServiceSpec } from '../../../model/spec/service.js'
 import type { Release } from '../../../model/stacks/release.js'
-import { nextStep, type ReleaseRun, type Takeover } from '../../../model/stacks/release-run.js'
+import { nextStep, type ReleaseRun, type ServiceTakeover } from '../../../model/stacks/release-run.js'
 import { isProven, lastGood } from '../../../model/tasks/rollout.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
-import { claimsOf, excludes, isSetAside } from '../../../model/traffic/handover.js'
+import { cannotRunTogether, claimsOf, isSetAside } from '../../../model/traffic/handover.js'
 import { rejectionOfKey } from '../../../protocol/store/resources/access-key/queries.js'
 import { servicesOfStack } from '../../../protocol/store/resources/release/capture.js'
 import { verdictOnReplaced } from '../../../protocol/store/resources/service/version-verdict.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { unfinishedTakeovers } from './submission.js'
 
 export type TakeoverAction =
@@ -32,7 +32,7 @@ const quietMs = 20_000
 const wait: TakeoverAction = { type: 'wait' }
 
 /** The next step for each service that the release has left stopped. */
-export function endingsOf(view: View, release: Release, now: Instant): readonly TakeoverAction[] {
+export function endingsOf(view: StoreView, release: Release, now: Instant): readonly TakeoverAction[] {
   const { run } = release
   if (run?.failure === undefined || run.takeovers.length === 0 || nextStep(run) !== undefined) return []
   const [fence, later] = [view.stackFence(release), view.releasesOf(release).filter(({ number }) => number > release.number)]
@@ -50,9 +50,9 @@ export function endingsOf(view: View, release: Release, now: Instant): readonly 
 }
 
 function endingOf(
-  view: View,
+  view: StoreView,
   release: Release & { readonly run: ReleaseRun },
-  { name, undo, successors }: Takeover<string>,
+  { name, undo, successors }: ServiceTakeover<string>,
   service: Service,
   { nowMs, wallMs }: Instant,
 ): TakeoverAction | undefined {
@@ -62,7 +62,10 @@ function endingOf(
   // A service that has shared the volume all along is no rival.
   const isNewer = (other: Service): boolean => successors.includes(other.spec.name) || other.createdAtMs >= release.startedAtMs
   const needsSame = (other: ServiceSpec | undefined): boolean =>
-    other !== undefined && !isSetAside(other) && other.mode?.job === undefined && excludes(claimsOf(spec), claimsOf(other))
+    other !== undefined &&
+    !isSetAside(other) &&
+    other.mode?.job === undefined &&
+    cannotRunTogether(claimsOf(spec), claimsOf(other))
   const others = [...view.servicesIn(namespaceOf(service))].filter(({ id }) => id !== service.id)
   const rivals = others.filter(
     (other) =>
@@ -82,7 +85,7 @@ function endingOf(
 }
 
 /** True while a removed service, or an earlier version of a successor, has a task that may use the volume. */
-function mayStillWrite(view: View, stopped: Service, successors: readonly Service[]): boolean {
+function mayStillWrite(view: StoreView, stopped: Service, successors: readonly Service[]): boolean {
   return [...view.servicesOfTasksIn(namespaceOf(stopped))].some((id) => {
     const service = view.service(id)
     if (service !== undefined && !successors.includes(service)) return false

@@ -13,11 +13,11 @@ import {
   awaitedVersions,
   type FoundService,
   isMigrationStep,
+  type ReleaseStep,
+  type ReleaseStepResult,
   type RunFailure,
   type RunProgress,
   type ServiceAction,
-  type Step,
-  type StepResult,
   writtenBy,
 } from '../../../model/stacks/release-run.js'
 import { specOfStep } from '../../../model/stacks/step-specs.js'
@@ -40,13 +40,13 @@ export interface StepContext {
   readonly run: RunProgress
 }
 
-type ServiceStep = Step & ServiceAction
+type ServiceStep = ReleaseStep & ServiceAction
 
 /** The verdicts of one failure share this many bytes, because they must fit in a command. */
 const verdictBytesMax = 64_000
 
 /** Resolves with the service that the step has written or removed. `scale`, `serve` and `end` are left to the caller. */
-export async function carryOutStep(context: StepContext, step: Step): Promise<StepResult['service']> {
+export async function carryOutStep(context: StepContext, step: ReleaseStep): Promise<ReleaseStepResult['service']> {
   const { flow, planner, run } = context
   // A stopped service must not start while its successor may still run.
   if (step.takeover !== undefined && run.results.some(({ error }, at) => error && run.steps[at]?.takeover === step.takeover))
@@ -102,7 +102,7 @@ export function goalIn(
 
 async function prove(
   { flow, planner, release, outcomes, run }: StepContext,
-  { old: names, except }: Extract<Step, { type: 'prove' }>,
+  { old: names, except }: Extract<ReleaseStep, { type: 'prove' }>,
 ): Promise<void> {
   await release.rest('partial')
   const versions = awaitedVersions(planner.intent, run)
@@ -128,7 +128,7 @@ async function prove(
   }
 }
 
-async function change(context: StepContext, step: ServiceStep): Promise<StepResult['service']> {
+async function change(context: StepContext, step: ServiceStep): Promise<ReleaseStepResult['service']> {
   const { flow, planner, release, outcomes, run } = context
   const { services } = flow.cluster
   const { name, type } = step

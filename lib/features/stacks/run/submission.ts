@@ -9,23 +9,23 @@ import {
   type IntendedService,
   type ReleaseIntent,
   type ReleaseRun,
-  type Takeover,
+  type ServiceTakeover,
   writtenBy,
 } from '../../../model/stacks/release-run.js'
 import { isProven, lastGood } from '../../../model/tasks/rollout.js'
 import { isSetAside } from '../../../model/traffic/handover.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
-import type { Params } from '../../../protocol/contract/control.js'
-import { displaced } from '../../../protocol/store/resources/release/fence-ops.js'
+import type { MethodParams } from '../../../protocol/contract/control.js'
+import { supersededDeployError } from '../../../protocol/store/resources/release/fence-ops.js'
 import { foundIn } from '../../../protocol/store/resources/release/queries.js'
 import { rejectStopped } from '../../../protocol/store/resources/service/stopped.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 /**
  * What restoring writes is read from the store and never taken from the caller, because it is written even after a revocation.
  * @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a service has changed since the client read it; ERR_SKEIN_INVALID_OPTION
  */
-export function submittedIntent(view: View, release: Release, input: Params<'releases.submit'>): ReleaseIntent {
+export function submittedIntent(view: StoreView, release: Release, input: MethodParams<'releases.submit'>): ReleaseIntent {
   const staged = release.staged?.flatMap(({ digest }) => view.releasedSpec(release, digest) ?? []) ?? []
   const specs = new Map<string, ServiceSpec>([...staged, ...input.specs].map((spec) => [spec.name, spec]))
   const names = new Set(input.services.map(({ name }) => name))
@@ -34,7 +34,7 @@ export function submittedIntent(view: View, release: Release, input: Params<'rel
     const service = view.serviceByName(name, release.namespace)
     const spec = action === 'write' ? specs.get(name) : undefined
     // Staged specs are dropped when another deploy opens a release.
-    if (action === 'write' && spec === undefined) throw displaced(view, release)
+    if (action === 'write' && spec === undefined) throw supersededDeployError(view, release)
     if (action === 'prune' && service === undefined) return []
     if (service !== undefined && seen === undefined)
       throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `service ${name} exists already`, { kind: 'service', name })
@@ -77,7 +77,7 @@ export function submittedIntent(view: View, release: Release, input: Params<'rel
 }
 
 /** The services that this run has stopped, and that no working successor has replaced. */
-export function unfinishedTakeovers(view: View, release: Release, run: ReleaseRun | undefined): readonly Takeover[] {
+export function unfinishedTakeovers(view: StoreView, release: Release, run: ReleaseRun | undefined): readonly ServiceTakeover[] {
   if (run === undefined) return []
   const serviceOf = (name: string) => view.serviceByName(name, release.namespace)
   const written = writtenBy(run, 'write')

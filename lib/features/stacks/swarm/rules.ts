@@ -8,7 +8,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { ComposeDifference } from '../../../model/stacks/stack-mode.js'
 import { dependsOnService } from '../../../model/tasks/task-templates.js'
-import { label } from '../../../runtime/drivers/docker/labels.js'
+import { dockerLabels } from '../../../runtime/drivers/docker/labels.js'
 import type { StackOrigin } from '../compose/load-from.js'
 import { entryOf } from '../compose/source/source.js'
 import type { SourceNode } from '../compose/source/source-tree.js'
@@ -45,11 +45,11 @@ export const swarmRules: readonly (readonly [ComposeDifference['topic'], Rule])[
 
 /** Swarm's container labels after `com.docker.swarm.`, and those that take their place. */
 export const labelReplacements = {
-  'service.name': label.serviceName,
-  'service.id': label.service,
-  'task.name': label.taskName,
-  'task.id': label.task,
-  'node.id': label.node,
+  'service.name': dockerLabels.serviceName,
+  'service.id': dockerLabels.service,
+  'task.name': dockerLabels.taskName,
+  'task.id': dockerLabels.task,
+  'node.id': dockerLabels.node,
 }
 
 function sharedVolumes({ spec, stack, origin }: RuleSubject): readonly string[] {
@@ -186,7 +186,7 @@ function attachableNetworks({ spec, origin }: RuleSubject): readonly string[] {
   return [...origin.networks().values()]
     .filter(({ name, isAttachable }) => isAttachable && spec.task.networks?.includes(name))
     .map(({ name }) => {
-      const dns = `--dns $(docker network inspect -f '{{index .Labels "${label.dns}"}}' ${name})`
+      const dns = `--dns $(docker network inspect -f '{{index .Labels "${dockerLabels.dns}"}}' ${name})`
       return `the attachable network ${name} exists only on nodes with its tasks, and \`docker run\` finds services on it only with \`${dns}\`; if it is routed, use \`skein service run\` to reach tasks on other nodes`
     })
 }

@@ -22,7 +22,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { lineageOf } from '../../../protocol/store/resources/disk/queries.js'
 import { isInUse, nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { EngineVolume } from '../../../runtime/drivers/engine-store.js'
 import { snapshotLocationsOf } from '../transfers/locations.js'
 
@@ -56,7 +56,7 @@ const metadataSchema = v.pipe(
  * The listed data copies of which the engine has no volume. An engine that has started without its disk has none either. A copy
  * returns by its metadata, but any other record goes only if the engine still has other data that the tables expect there.
  */
-export function missingCopies(view: View, inventory: SnapshotInventory): readonly DataCopy[] {
+export function missingCopies(view: StoreView, inventory: SnapshotInventory): readonly DataCopy[] {
   const names = new Set(inventory.volumes.map(({ name }) => name))
   const settled = settledIn(view, inventory)
   const hasItsDisk = (): boolean =>
@@ -75,7 +75,7 @@ export function missingCopies(view: View, inventory: SnapshotInventory): readonl
 
 /** Metadata that complete copies still lack. Copies of release 0.5.0 get theirs too. An undo copy's time is set when its restore ends. */
 export function missingMetadata(
-  view: View,
+  view: StoreView,
   inventory: SnapshotInventory,
 ): readonly { readonly id: string; readonly note: string }[] {
   const present = new Set(inventory.volumes.map(({ name }) => name))
@@ -91,14 +91,14 @@ export function missingMetadata(
 }
 
 /** The metadata of snapshots that were pinned or unpinned since. A volume's labels cannot change, so it is written anew. */
-export function outdatedMetadata(view: View, inventory: SnapshotInventory): readonly string[] {
+export function outdatedMetadata(view: StoreView, inventory: SnapshotInventory): readonly string[] {
   if (levelOf(view.cluster) < pinsLevel) return []
   const pins = new Map(settledIn(view, inventory).map(({ id, isPinned = false }) => [id, isPinned]))
   return metadataIn(view, inventory).flatMap(({ id, note }) => (pins.get(id) === !note.isPinned ? metadataVolumeOf(id) : []))
 }
 
 /** Lists the copies that the tables lack, or have under a lost node or an earlier namespace. */
-export function foundOps(view: View, inventory: SnapshotInventory, copiesMax = Infinity): readonly Op[] {
+export function foundOps(view: StoreView, inventory: SnapshotInventory, copiesMax = Infinity): readonly Op[] {
   const byCopy = metadataIn(view, inventory).map(({ id, hasData, note: { clusters: _, isPinned, ...metadata } }): Op[] => {
     const known = view.dataCopy(id)
     const namespace = inNamespace(namespaceOfData(view, metadata.names[0] ?? ''))?.namespace
@@ -120,12 +120,12 @@ export function foundOps(view: View, inventory: SnapshotInventory, copiesMax = I
 }
 
 /** The empty volumes whose copies were deleted behind the cluster's back. */
-export function orphanedMetadata(view: View, inventory: SnapshotInventory): readonly string[] {
+export function orphanedMetadata(view: StoreView, inventory: SnapshotInventory): readonly string[] {
   return metadataIn(view, inventory).flatMap(({ id, hasData }) => (hasData || view.dataCopy(id) ? [] : metadataVolumeOf(id)))
 }
 
 /** The ids of the copies that the tables list, or that a transfer may be writing. */
-export function knownCopies(view: View): readonly string[] {
+export function knownCopies(view: StoreView): readonly string[] {
   return [...Array.from(view.dataCopies(), ({ id }) => id), ...[...view.transfers()].filter(isActive).flatMap(legIdsOf)]
 }
 
@@ -135,14 +135,14 @@ export function isDescribed(known: ReadonlySet<string>, volume: string, volumes:
   return volume.endsWith(metadataSuffix) || known.has(id) || volumes.some(({ name }) => name === metadataVolumeOf(id))
 }
 
-function settledIn(view: View, { node, before }: SnapshotInventory): readonly DataCopy[] {
+function settledIn(view: StoreView, { node, before }: SnapshotInventory): readonly DataCopy[] {
   return before.filter(
     (copy) => view.dataCopy(copy.id) === copy && nodeOfCopy(view, copy)?.id === node && !copy.isDropped && !copy.isOpen,
   )
 }
 
 /** Leaves out the metadata of unrelated clusters that share the engine. */
-function metadataIn(view: View, { volumes }: SnapshotInventory) {
+function metadataIn(view: StoreView, { volumes }: SnapshotInventory) {
   const [present, lineage] = [new Set(volumes.map(({ name }) => name)), lineageOf(view)]
   return volumes.flatMap(({ name, labels }) => {
     const parsed =
@@ -154,7 +154,7 @@ function metadataIn(view: View, { volumes }: SnapshotInventory) {
 }
 
 /** A restore writes where the metadata says. So it names one namespace, and only paths of the host that a service has bound. */
-function isPlausible(view: View, { names, sources }: Pick<DataCopy, 'names' | 'sources'>): boolean {
+function isPlausible(view: StoreView, { names, sources }: Pick<DataCopy, 'names' | 'sources'>): boolean {
   const isAllowed = (name: string): boolean => view.volume(name) !== undefined || volumeNameForm.test(sourceOf(name))
   const scopes = new Set(names.map((name) => scopeOf(ownerOfData(name))))
   return scopes.size === 1 && names.every(isAllowed) && sources.every((source) => names.some((name) => sourceOf(name) === source))

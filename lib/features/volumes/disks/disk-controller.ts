@@ -17,7 +17,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { knowsDisks, lineageOf } from '../../../protocol/store/resources/disk/queries.js'
 import { isRetainedSnapshot, nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import type { Store } from '../../../protocol/store/store.js'
-import type { Change } from '../../../protocol/store/watch/changes.js'
+import type { RecordChange } from '../../../protocol/store/watch/changes.js'
 import { explainOps } from '../transfers/admit.js'
 import { engineCallTimeoutMs } from '../transfers/passes.js'
 import { foundOps, missingCopies, missingMetadata, orphanedMetadata, outdatedMetadata } from './copies.js'
@@ -56,7 +56,7 @@ export class DiskController {
     })
   }
 
-  #notice(change: Change): boolean {
+  #notice(change: RecordChange): boolean {
     const hasFilled = change.kind === 'task' && change.type === 'set' && hasReason(change.object, 'filled-disk')
     if (hasFilled) this.#visits.delete(`sizes ${change.object.node}`)
     return hasFilled || change.kind === 'node' || change.kind === 'cluster'

@@ -7,7 +7,7 @@ import { ownerOfData, unscopedData } from '../../../model/data/volume.js'
 import type { EarlierData } from '../../../protocol/contract/namespaces.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { knowsDisks } from '../../../protocol/store/resources/disk/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 /** Data on a node, under its full name. */
 interface Trace {
@@ -16,7 +16,7 @@ interface Trace {
 }
 
 /** What the tables know: measured volumes, and copies. */
-function recordedTraces(view: View): readonly Trace[] {
+function recordedTraces(view: StoreView): readonly Trace[] {
   return [
     ...[...view.disks()].flatMap(({ node, sizes }) =>
       sizes.map(({ name }) => ({ name, nodeName: view.node(node)?.name ?? node })),
@@ -29,7 +29,7 @@ function recordedTraces(view: View): readonly Trace[] {
 
 /** By the namespace's name, the data that no present namespace owns. */
 export function earlierData(
-  view: View,
+  view: StoreView,
   responses: readonly EngineResponse<'listVolumes'>[] = [],
 ): ReadonlyMap<string, readonly EarlierData[]> {
   const listed = responses.flatMap(({ node, response }) => response.map(({ name }) => ({ name, nodeName: node.name })))
@@ -54,7 +54,7 @@ function including(items: readonly string[], item: string): readonly string[] {
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION
  */
 export function adoptOps(
-  view: View,
+  view: StoreView,
   responses: readonly EngineResponse<'listVolumes'>[],
   namespace: string,
   id: string,

@@ -7,10 +7,10 @@ import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { type NodeSizes, volumeBytesIn } from '../../../protocol/store/resources/disk/queries.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 /** Undefined unless the namespace is over its quota `volumeBytes`. */
-export function excessOf(view: View, namespace: string, disks?: readonly NodeSizes[]): string | undefined {
+export function excessOf(view: StoreView, namespace: string, disks?: readonly NodeSizes[]): string | undefined {
   const limit = quotaOf(view, namespace, 'volumeBytes')
   const used = limit === undefined ? 0 : volumeBytesIn(view, namespace, disks)
   if (limit === undefined || used <= limit) return undefined
@@ -27,12 +27,12 @@ export function writeHoldRemedy(cause: WriteHold['cause'], service: string): str
   return `delete files with \`skein service run ${service} -- rm …\`, remove a volume, or ask the cluster's admin for ${more}`
 }
 
-export function holdsOn(view: View, { node = '', service }: Task): readonly WriteHold[] {
+export function holdsOn(view: StoreView, { node = '', service }: Task): readonly WriteHold[] {
   return view.disk(node)?.holds.filter((hold) => hold.service === service) ?? []
 }
 
 /** Undefined if no hold of this cause applies. */
-export function writeHoldReason(view: View, task: Task, cause: WriteHold['cause']): string | undefined {
+export function writeHoldReason(view: StoreView, task: Task, cause: WriteHold['cause']): string | undefined {
   const service = view.service(task.service)
   const isHeld = holdsOn(view, task).some((hold) => hold.cause === cause)
   if (!isHeld || service === undefined) return undefined

@@ -11,7 +11,7 @@ import {
   unknownBecause,
 } from '../../../control/manager/problem-outcome.js'
 import { describeData } from '../../../model/data/volume.js'
-import { limits, listOf } from '../../../model/nodes/host-measures.js'
+import { hostThresholds, listOf } from '../../../model/nodes/host-measures.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
@@ -60,7 +60,7 @@ export function endOfFiller(context: ProblemContext, subject: string): ProblemOu
   const [node, service] = headOf(subject)
   const freeBytes = context.load(node)?.diskFreeBytes ?? 0
   const result =
-    freeBytes > limits.diskFreeBytes.stop
+    freeBytes > hostThresholds.diskFreeBytes.stop
       ? recovered
       : closedBecause('its tasks may start again, but the disk is not known to have free space')
   return serviceOutcome(context, service, () => nodeOutcome(context, node, () => result))

@@ -10,7 +10,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import { occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { dataOfTask, namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { DiskReport } from '../../../runtime/drivers/engine-disk.js'
 import { excessOf, mayCleanUp } from './holds.js'
 
@@ -29,7 +29,7 @@ const emptyBytes = 64 * 1_024
 const youngMs = 120_000
 
 /** By node, the names of the bindings that have data there. */
-export function bindingsByNode(view: View): ReadonlyMap<string, readonly string[]> {
+export function bindingsByNode(view: StoreView): ReadonlyMap<string, readonly string[]> {
   const names = new Map<string, string[]>()
   for (const { name, hasData } of view.volumes()) {
     const node = hasData ? volumeOwnerOf(view, name)?.node : undefined
@@ -40,7 +40,7 @@ export function bindingsByNode(view: View): ReadonlyMap<string, readonly string[
 
 /** @param bindings Those about which the node was asked. */
 export function measuredOps(
-  view: View,
+  view: StoreView,
   node: string,
   bindings: readonly string[],
   report: DiskReport,
@@ -75,7 +75,7 @@ export function measuredOps(
 }
 
 /** An unknown size keeps its recorded value. What a transfer writes or has left is a data copy, and no volume. */
-function readingsOf(view: View, node: string, bindings: readonly string[], { data }: DiskReport): readonly Reading[] {
+function readingsOf(view: StoreView, node: string, bindings: readonly string[], { data }: DiskReport): readonly Reading[] {
   const recorded = new Map(view.disk(node)?.sizes.map((size) => [size.name, size]))
   const bySource = new Map<string, string[]>()
   for (const name of bindings) if (!bySource.get(sourceOf(name))?.push(name)) bySource.set(sourceOf(name), [name])
@@ -89,14 +89,14 @@ function readingsOf(view: View, node: string, bindings: readonly string[], { dat
   })
 }
 
-function isWorthNoting(view: View, { name, sizeBytes, was }: Reading): boolean {
+function isWorthNoting(view: StoreView, { name, sizeBytes, was }: Reading): boolean {
   const share = quotaOf(view, namespaceOfData(view, name), 'volumeBytes') === undefined ? recordedChangeMin : 0
   return was === undefined || Math.abs(sizeBytes - was.sizeBytes) > share * was.sizeBytes
 }
 
 /** Ended tasks count too, because a short job may never run while its node is asked. */
 function stopWriters(
-  view: View,
+  view: StoreView,
   node: string,
   grown: readonly Reading[],
   excessIn: (namespace: string) => string | undefined,
@@ -120,7 +120,7 @@ function stopWriters(
   return { held, ops }
 }
 
-function mayHaveWritten(view: View, task: Task, { name, writers, idleTasks, was }: Reading, nowMs: number): boolean {
+function mayHaveWritten(view: StoreView, task: Task, { name, writers, idleTasks, was }: Reading, nowMs: number): boolean {
   if (idleTasks.includes(taskId(task))) return false
   if (was === undefined && nowMs - (view.service(task.service)?.createdAtMs ?? 0) > youngMs) return false
   if (namespaceOf(task) !== namespaceOfData(view, name)) return false

@@ -4,7 +4,7 @@ import { withoutEngineName } from '../../../model/data/slot-volume.js'
 import type { DataCopy } from '../../../model/data/transfer.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import { isInUse } from '../../../protocol/store/resources/transfer/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { VolumeLook } from '../../../runtime/drivers/engine-slots.js'
 import { slotOf } from './volume-use.js'
 
@@ -19,14 +19,14 @@ const diskShare = 0.1
 const graceMs = 86_400_000
 
 /** The measured ones, oldest first. */
-export function expiringIn(view: View): readonly DataCopy[] {
+export function expiringIn(view: StoreView): readonly DataCopy[] {
   const all = [...view.dataCopies()].filter(
     (copy) => copy.retired?.diskBytes !== undefined && copy.expiresAtMs !== undefined && !copy.isDropped,
   )
   return all.filter((copy) => !isInUse(view, copy)).sort((a, b) => a.atMs - b.atMs)
 }
 
-export function evictionsOf(view: View, nowMs: number): readonly Eviction[] {
+export function evictionsOf(view: StoreView, nowMs: number): readonly Eviction[] {
   const evictions: Eviction[] = []
   let left = expiringIn(view)
   const evict = (
@@ -57,7 +57,7 @@ export function evictionsOf(view: View, nowMs: number): readonly Eviction[] {
 
 /** The bound that a volume exceeds by itself. The quota deletes it at once, and the share of the disk after a day. */
 export function boundExceededBy(
-  view: View,
+  view: StoreView,
   namespace: string | undefined,
   inspection: VolumeLook | undefined,
 ): 'quota' | 'disk' | undefined {

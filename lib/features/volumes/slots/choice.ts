@@ -11,7 +11,7 @@ import { ownerOf, scopeOf } from '../../../model/tenants/scope.js'
 import { isInUse, nodeOfCopy, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { holdsItsSlot, ownVolumesOfTask, pathOf, scopedServiceOf } from '../../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { FoundVolume } from '../../../runtime/drivers/engine-slots.js'
 import { isAtWork, lastUseOf } from './volume-use.js'
 
@@ -31,7 +31,7 @@ export interface SlotVolumeQuery {
 }
 
 /** In Compose mode, an anonymous volume passes to the next task with the same template. Otherwise each task gets its own. */
-export function anonymousUseOf(view: View, task: Task | undefined): VolumeSharing {
+export function anonymousUseOf(view: StoreView, task: Task | undefined): VolumeSharing {
   const spec = task && view.spec(task.service, task.specVersion)
   const template = spec && anonymousTemplateOf(spec)
   return template === undefined ? { kind: 'anonymous' } : { kind: 'compose-anonymous', template }
@@ -49,12 +49,12 @@ export function volumeSlotOf(task: Task, spec: ResolvedServiceSpec): number {
 }
 
 /** True if no task gets this retired volume again. */
-export function isGivenUp(view: View, copy: DataCopy): boolean {
+export function isGivenUp(view: StoreView, copy: DataCopy): boolean {
   return copy.isDropped === true || copy.expiresAtMs !== undefined || isInUse(view, copy)
 }
 
 /** Returns the name of the volume's binding. A task that starts beside its predecessor gets a new volume. */
-export function chooseVolume(view: View, question: SlotVolumeQuery): string {
+export function chooseVolume(view: StoreView, question: SlotVolumeQuery): string {
   const { task, spec, path, use, found } = question
   const slot = volumeSlotOf(task, spec)
   const nameOf = (volume: string): string => slotBindingName({ path, volume, scopedService: scopedServiceOf(spec), slot })
@@ -79,14 +79,14 @@ function suits({ automatic }: VolumeBinding, { kind, template }: VolumeSharing):
 }
 
 /** A host that has joined under another name, or a peer that shares the engine, has the very same volume. */
-function isOnNode(view: View, { name }: VolumeBinding, { task: { node = '' }, found }: SlotVolumeQuery): boolean {
+function isOnNode(view: StoreView, { name }: VolumeBinding, { task: { node = '' }, found }: SlotVolumeQuery): boolean {
   if (volumeOwnerOf(view, name)?.node === node) return true
   return found.some((each) => each.name === sourceOf(name)) && occupantOf(view, node, sourceOf(name)) === undefined
 }
 
 /** True for a volume from before level 8, one that a transfer has created inside a mount, and one that the slot has left here. */
 function isAdoptable(
-  view: View,
+  view: StoreView,
   volume: FoundVolume,
   name: string,
   { task: { node = '' }, spec, path }: SlotVolumeQuery,
@@ -103,7 +103,7 @@ export function mayBelongTo({ task }: ResolvedServiceSpec, { name }: FoundVolume
   return scopeOf(ownerOf(name)) === scopeOf(task) || /^[0-9a-f]{64}$/.test(name)
 }
 
-function isBusy(view: View, name: string, found: readonly FoundVolume[]): boolean {
+function isBusy(view: StoreView, name: string, found: readonly FoundVolume[]): boolean {
   const users = [
     ...(view.volume(name)?.automatic?.tasks ?? []),
     ...(found.find((each) => each.name === sourceOf(name))?.users ?? []),

@@ -16,8 +16,8 @@ import type { Op } from '../../../protocol/store/command.js'
 import { nodeOfCopy, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../../protocol/store/view.js'
-import type { Change } from '../../../protocol/store/watch/changes.js'
+import type { StoreView } from '../../../protocol/store/view.js'
+import type { RecordChange } from '../../../protocol/store/watch/changes.js'
 import type { SlotVolume } from '../../../runtime/drivers/engine-store.js'
 import { expiringIn, inOrderOfEviction } from './bounds.js'
 import { planSlotVolumes } from './plan.js'
@@ -77,7 +77,7 @@ export class SlotVolumeController {
     })
   }
 
-  #notice(change: Change): boolean {
+  #notice(change: RecordChange): boolean {
     const view = this.#deps.store.view()
     if (change.kind === 'service') return view.hasVolumes || !isEmpty(view.dataCopies())
     if (change.kind !== 'task') return change.kind === 'cluster' || change.kind === 'node'
@@ -107,7 +107,7 @@ export class SlotVolumeController {
   }
 
   /** Begins a survey if one is due. Returns the time until the next. */
-  #survey(view: View, node: Node, retired: readonly DataCopy[]): number {
+  #survey(view: StoreView, node: Node, retired: readonly DataCopy[]): number {
     const { id, stateAtMs } = node
     const nowMs = this.#deps.clock.now()
     const state = [stateAtMs, nodeLevelOf(node), levelOf(view.cluster), this.#removals, ...retired.map(stateOf)].join()
@@ -174,7 +174,7 @@ export class SlotVolumeController {
   }
 
   /** Begins the inspections that are due. Returns the time until the next. */
-  #inspectDue(view: View, node: Node, bindings: readonly VolumeBinding[]): number {
+  #inspectDue(view: StoreView, node: Node, bindings: readonly VolumeBinding[]): number {
     const { store, engines, clock } = this.#deps
     const nowMs = clock.now()
     const dueAtMs = (binding: VolumeBinding): number => nextInspectionAtMs(view, binding, this.#inspectionTimes.get(binding.name))
@@ -227,7 +227,7 @@ export async function surveyNode(
 }
 
 /** Infinite if an inspection would change nothing. A task writes most of its files just after its start, so the first pauses are short. */
-function nextInspectionAtMs(view: View, binding: VolumeBinding, times: InspectionTimes | undefined): number {
+function nextInspectionAtMs(view: StoreView, binding: VolumeBinding, times: InspectionTimes | undefined): number {
   const [users, isEmpty] = [usersOf(view, binding), binding.automatic?.isEmpty]
   const mayChange = isEmpty !== false || isCandidate(view, binding)
   if (!mayChange || (users.length > 0 && !users.some(hasStarted))) return Number.POSITIVE_INFINITY

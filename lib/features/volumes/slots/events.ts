@@ -7,7 +7,7 @@ import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.
 import type { Op } from '../../../protocol/store/command.js'
 import { locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
 import { namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 interface Retired {
   readonly id: string
@@ -18,7 +18,7 @@ interface Retired {
 }
 
 /** @param service The id of the service. If it now mounts other data at the path, the command restores into that. */
-export function restoreCommand(view: View, { id, name, service }: Pick<Retired, 'id' | 'name' | 'service'>): string {
+export function restoreCommand(view: StoreView, { id, name, service }: Pick<Retired, 'id' | 'name' | 'service'>): string {
   const [namespace, { slot = 0, path = '' } = {}] = [namespaceOfData(view, name), slotVolumeOf(name)]
   const scope = namespace === defaultNamespace ? '' : ` --namespace ${namespace}`
   // A global service's tasks cannot be stopped on one node for a restore.
@@ -28,7 +28,7 @@ export function restoreCommand(view: View, { id, name, service }: Pick<Retired, 
   return `skein volume restore ${shellName(target)} --copy ${id} --force${scope}`
 }
 
-export function retiredEvent(view: View, retired: Retired): Op {
+export function retiredEvent(view: StoreView, retired: Retired): Op {
   const { name, nodeName, expires } = retired
   const detail = `${nodeName} keeps it${expires ? ' for 7 days' : ''}; \`${restoreCommand(view, retired)}\` brings it back`
   const event = { kind: 'volume', action: 'retired', name: unscopedData(name), detail } as const

@@ -9,7 +9,7 @@ import type { DataCopy } from '../../../model/data/transfer.js'
 import { isCalled, isPath, ownerOfData, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { currentAmong } from '../../../protocol/store/resources/volume/locations.js'
 import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { slotOf } from './volume-use.js'
 
 /**
@@ -17,7 +17,7 @@ import { slotOf } from './volume-use.js'
  * @param name With the caller's scope. `@SERVICE.SLOT` may be missing.
  * @throws {SkeinError} ERR_SKEIN_AMBIGUOUS
  */
-export function slotBindingNamed(view: View, namespace: string, name: string, input: string): string | undefined {
+export function slotBindingNamed(view: StoreView, namespace: string, name: string, input: string): string | undefined {
   if (!isSlotVolumeDisplayName(input) || view.volume(name) !== undefined) return undefined
   const matches = [...view.volumes(), ...view.automaticVolumes()].filter(
     (each) =>
@@ -46,7 +46,7 @@ export function slotBindingNamed(view: View, namespace: string, name: string, in
 }
 
 /** True if a restore or an import may write this binding. Only a service's mount gives the right to a path of the host. */
-export function mayBeFilled(view: View, name: string): boolean {
+export function mayBeFilled(view: StoreView, name: string): boolean {
   if (isPath(name)) return view.volume(name) !== undefined || isSlotVolume(name)
   return volumeNameForm.test(name) && !holdsCopy(name)
 }
@@ -55,7 +55,7 @@ export function mayBeFilled(view: View, name: string): boolean {
  * The copy as if it had been taken of `name`, or undefined if it holds no such data. A snapshot of a slot's earlier volume fits
  * its present one, and a retired volume fits any volume of its namespace.
  */
-export function takenOf(view: View, copy: DataCopy, name: string): DataCopy | undefined {
+export function takenOf(view: StoreView, copy: DataCopy, name: string): DataCopy | undefined {
   const fits =
     !isCopyPath(name) && mayBeFilled(view, name) && namespaceOfData(view, name) === namespaceOfData(view, copy.names[0] ?? '')
   const own = copy.names.find((each) => (copy.retired ? fits : withoutEngineName(each) === withoutEngineName(name)))

@@ -13,7 +13,7 @@ import { activeTransferOf, isInUse, nodeOfCopy } from '../../../protocol/store/r
 import { currentAmong, locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
 import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { isInner, ownVolumesOfTask, pathOf } from '../../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { evictionsOf } from './bounds.js'
 import { anonymousTemplateOf, anonymousUseOf } from './choice.js'
 import { evictedEvent, retiredEvent } from './events.js'
@@ -38,7 +38,7 @@ interface Subject {
   readonly node: string
 }
 
-export function planSlotVolumes(view: View, nowMs: number): readonly Op[] {
+export function planSlotVolumes(view: StoreView, nowMs: number): readonly Op[] {
   const ofBindings = [...view.automaticVolumes()].flatMap((binding) => {
     const [{ automatic, name }, node] = [binding, volumeOwnerOf(view, binding.name)?.node]
     if (automatic === undefined || node === undefined) return []
@@ -55,19 +55,19 @@ export function dropOp({ id, kind }: DataCopy): Op {
 }
 
 /** @param how `expires` is false while the slot may return to the volume. */
-export function retireOp(view: View, { name, automatic }: VolumeBinding, how: { expires: boolean; isMissed?: boolean }): Op {
+export function retireOp(view: StoreView, { name, automatic }: VolumeBinding, how: { expires: boolean; isMissed?: boolean }): Op {
   const id = retiredIdOf(volumeOwnerOf(view, name)?.node ?? '', sourceOf(name))
   return { op: 'slotVolume.retire', name, usedAtMs: automatic?.usedAtMs ?? 0, id, isMissed: false, ...how }
 }
 
 /** A move waits for a node that is down. If only loose volumes move, that would delay a failover. */
-function opsOfTransfer(view: View, { id, kind, names, from }: Transfer): readonly Op[] {
+function opsOfTransfer(view: StoreView, { id, kind, names, from }: Transfer): readonly Op[] {
   const isLoose = names.every((name) => view.volume(name)?.automatic?.hold === 'transfer')
   const isLost = kind === 'move' && isLoose && view.node(from.node)?.state === 'down'
   return isLost ? [{ op: 'transfer.abandon', id, as: 'failed', reason: `${from.nodeName} is down` }] : []
 }
 
-function opsOfBinding(view: View, subject: Subject): readonly Op[] {
+function opsOfBinding(view: StoreView, subject: Subject): readonly Op[] {
   const { binding, automatic, node } = subject
   const retirement = usersOf(view, binding).some((task) => mayStillWrite(view, task)) ? undefined : retirementOf(view, subject)
   if (retirement !== undefined) {
@@ -85,7 +85,7 @@ function opsOfBinding(view: View, subject: Subject): readonly Op[] {
 }
 
 /** Undefined if the slot's next task may get the volume. No task has it now. */
-function retirementOf(view: View, subject: Subject): { expires: boolean; isMissed?: boolean } | undefined {
+function retirementOf(view: StoreView, subject: Subject): { expires: boolean; isMissed?: boolean } | undefined {
   const { binding, automatic, node } = subject
   const [service, slot, path] = [view.service(automatic.service), slotOf(binding.name), pathOf(binding.name)]
   const isLost = hasLostItsSlot(view, { service: automatic.service, slot, path }) || (slot === 0 && !view.node(node))
@@ -104,7 +104,7 @@ function retirementOf(view: View, subject: Subject): { expires: boolean; isMisse
 }
 
 /** In Compose mode, a failed update returns to the earlier container, which needs its anonymous volumes. */
-function mayRollBackTo(view: View, service: Service, { template }: AutomaticBinding, successor: Task): boolean {
+function mayRollBackTo(view: StoreView, service: Service, { template }: AutomaticBinding, successor: Task): boolean {
   const { id, rollout, kept = [] } = service
   if (template === undefined || hasEnded(rollout) || anonymousUseOf(view, successor).template === template) return false
   const specs = [service, ...kept].flatMap(({ specVersion }) => view.spec(id, specVersion) ?? [])
@@ -115,7 +115,7 @@ function mayRollBackTo(view: View, service: Service, { template }: AutomaticBind
  * True if the successor mounts other storage at the path, and the user has filled that. A restore would then replace newer data.
  * A deploy that mounts a volume or a directory over a database is accepted only if that holds data.
  */
-function wasCopied(view: View, { binding, automatic }: Subject, successor: Task): boolean {
+function wasCopied(view: StoreView, { binding, automatic }: Subject, successor: Task): boolean {
   const cover = locationsOfSlot(view, successor).find(({ mount, target }) => mount && target === pathOf(binding.name))
   if (cover?.kind !== 'volume' && cover?.kind !== 'directory' && cover?.kind !== 'host') return false
   const isImport = ({ kind, names, phase, startedAtMs }: Transfer): boolean =>
@@ -124,7 +124,7 @@ function wasCopied(view: View, { binding, automatic }: Subject, successor: Task)
 }
 
 /** A task of the slot that has run without the volume since its last use. */
-function successorOf(view: View, { binding, automatic, node }: Subject): Task | undefined {
+function successorOf(view: StoreView, { binding, automatic, node }: Subject): Task | undefined {
   const lastMs = lastUseOf(view, binding)
   // An older task's end may be reported long after it happened.
   const hasEndedSince = (task: Task): boolean =>
@@ -135,7 +135,7 @@ function successorOf(view: View, { binding, automatic, node }: Subject): Task | 
 }
 
 /** Undefined if the hold stays as it is. Only an inspection of the files leads to `database`. */
-function nextHoldOf(view: View, service: Service, subject: Subject): 'none' | 'ordinary' | undefined {
+function nextHoldOf(view: StoreView, service: Service, subject: Subject): 'none' | 'ordinary' | undefined {
   const { binding, automatic } = subject
   if (isToBeBackedUp(view, service, subject)) return 'ordinary'
   if (automatic.hold === 'database') return mayHoldDatabase(view, binding) ? undefined : 'none'
@@ -143,7 +143,7 @@ function nextHoldOf(view: View, service: Service, subject: Subject): 'none' | 'o
 }
 
 /** A backup mode other than `skip` asks for the data to be kept. The volume exists once a task has started with it. */
-function isToBeBackedUp(view: View, service: Service, { binding, automatic }: Subject): boolean {
+function isToBeBackedUp(view: StoreView, service: Service, { binding, automatic }: Subject): boolean {
   const { mode = 'skip' } = mountBackupAt(service.spec, pathOf(binding.name)) ?? {}
   if (mode === 'skip' || isOneOff(service.spec)) return false
   const slot = { service: service.id, specVersion: service.specVersion, slot: slotOf(binding.name) }
@@ -153,7 +153,7 @@ function isToBeBackedUp(view: View, service: Service, { binding, automatic }: Su
 }
 
 /** True once the slot's history leads to the volume's node, or if that node cannot run the slot's task anyway. */
-function hasArrived(view: View, { binding, automatic, node }: Subject): boolean {
+function hasArrived(view: StoreView, { binding, automatic, node }: Subject): boolean {
   const record = view.node(node)
   if (record === undefined || record.state === 'down' || record.availability === 'drain') return true
   const isSettled = ![...view.transfers()].some(({ phase, names }) => phase === 'starting' && names.includes(binding.name))
@@ -163,7 +163,7 @@ function hasArrived(view: View, { binding, automatic, node }: Subject): boolean 
   )
 }
 
-function opsOfRetired(view: View, copy: DataCopy): readonly Op[] {
+function opsOfRetired(view: StoreView, copy: DataCopy): readonly Op[] {
   const {
     id,
     retired,

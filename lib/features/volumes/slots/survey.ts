@@ -10,7 +10,7 @@ import { nodeOfCopy, occupantOf } from '../../../protocol/store/resources/transf
 import { currentAmong } from '../../../protocol/store/resources/volume/locations.js'
 import { lastRunOf, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { scopedServiceOf } from '../../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { FoundVolume, VolumeLook } from '../../../runtime/drivers/engine-slots.js'
 import { anonymousUseOf, isGivenUp, mayBelongTo } from './choice.js'
 import { evictedEvent, retiredEvent } from './events.js'
@@ -25,22 +25,22 @@ export interface SlotVolumeSurvey {
   readonly before: ReadonlySet<VolumeBinding | DataCopy>
 }
 
-export function automaticOn(view: View, node: string): readonly VolumeBinding[] {
+export function automaticOn(view: StoreView, node: string): readonly VolumeBinding[] {
   return [...view.automaticVolumes()].filter(({ name }) => volumeOwnerOf(view, name)?.node === node)
 }
 
-export function retiredOn(view: View, node: string): readonly DataCopy[] {
+export function retiredOn(view: StoreView, node: string): readonly DataCopy[] {
   return [...view.dataCopies()].filter((copy) => copy.retired && !copy.isDropped && nodeOfCopy(view, copy)?.id === node)
 }
 
 /** A transfer may be filling a volume there that looks empty, or that no record names yet. */
-export function isReceiving(view: View, node: string): boolean {
+export function isReceiving(view: StoreView, node: string): boolean {
   const transfers = [...view.transfers()].filter((each) => isActive(each) && each.kind !== 'copy' && each.to.node === node)
   return transfers.length > 0 || [...view.dataCopies()].some((each) => each.isInPlace && each.node === node)
 }
 
 /** Records the volumes that the tables lack, and forgets those that the engine lacks. */
-export function surveyOps(view: View, { node, found, before }: SlotVolumeSurvey): readonly Op[] {
+export function surveyOps(view: StoreView, { node, found, before }: SlotVolumeSurvey): readonly Op[] {
   const present = new Set(found.map(({ name }) => name))
   const goneBindings = automaticOn(view, node).filter(
     (binding) =>
@@ -63,18 +63,18 @@ export function surveyOps(view: View, { node, found, before }: SlotVolumeSurvey)
 }
 
 /** False for a path that the log does not store. The node chooses such a volume, and it is deleted with its slot. */
-export function isRecordable(view: View, { service: id, slot, path }: FoundVolume): boolean {
+export function isRecordable(view: StoreView, { service: id, slot, path }: FoundVolume): boolean {
   const spec = view.spec(id, view.service(id)?.specVersion ?? 0)
   const count = spec === undefined || slot === 0 ? 0 : view.slotVolumes(scopedServiceOf(spec), slot).length
   return path.startsWith('/') && path.length <= imagePathLimits.chars && path.isWellFormed() && count < 4 * imagePathLimits.count
 }
 
-export function recordedBySource(view: View): ReadonlyMap<string, VolumeBinding> {
+export function recordedBySource(view: StoreView): ReadonlyMap<string, VolumeBinding> {
   return new Map([...view.volumes(), ...view.automaticVolumes()].map((binding) => [sourceOf(binding.name), binding]))
 }
 
 function foundOps(
-  view: View,
+  view: StoreView,
   node: string,
   volume: FoundVolume,
   { found, binding }: { readonly found: readonly FoundVolume[]; readonly binding: VolumeBinding | undefined },
@@ -111,7 +111,7 @@ function foundOps(
 }
 
 /** Undefined for a volume of another cluster that shares the engine, and for one that only claims to be the service's. */
-export function nameOfFound(view: View, volume: FoundVolume): string | undefined {
+export function nameOfFound(view: StoreView, volume: FoundVolume): string | undefined {
   const { name, service: id, slot, path, isOurs } = volume
   const spec = view.spec(id, view.service(id)?.specVersion ?? 0)
   if (!isRecordable(view, volume) || (view.service(id) === undefined && !isOurs)) return undefined
@@ -120,7 +120,7 @@ export function nameOfFound(view: View, volume: FoundVolume): string | undefined
 }
 
 /** Records what an inspection has shown of a volume that is in use. */
-export function inspectionOps(view: View, binding: VolumeBinding, { state, database }: VolumeLook): readonly Op[] {
+export function inspectionOps(view: StoreView, binding: VolumeBinding, { state, database }: VolumeLook): readonly Op[] {
   const { name, automatic } = binding
   if (automatic === undefined || state === 'missing') return []
   const isEmpty = state === 'empty'
@@ -129,7 +129,7 @@ export function inspectionOps(view: View, binding: VolumeBinding, { state, datab
 }
 
 /** True for a loose volume that would hold its slot if it had a database. An outdated one of the same slot must not. */
-export function isCandidate(view: View, binding: VolumeBinding): boolean {
+export function isCandidate(view: StoreView, binding: VolumeBinding): boolean {
   const service = binding.automatic?.hold === 'none' ? view.service(binding.automatic.service) : undefined
   if (service === undefined || !mayHoldDatabase(view, binding)) return false
   const [last, rivals] = [lastRunOf(view, service.id, slotOf(binding.name)), rivalsOf(view, service, binding)]
@@ -139,7 +139,7 @@ export function isCandidate(view: View, binding: VolumeBinding): boolean {
 }
 
 /** Deletes a retired volume that is empty, and records the size of any other. No container may have it any more. */
-export function measuredOps(view: View, node: string, copy: DataCopy, inspection: VolumeLook): readonly Op[] {
+export function measuredOps(view: StoreView, node: string, copy: DataCopy, inspection: VolumeLook): readonly Op[] {
   const {
     id,
     names: [name = ''],

@@ -9,11 +9,11 @@ import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { movableVolumesOfTask, pathOf, slotVolumesOf } from '../../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { SlotVolume } from '../../../runtime/drivers/engine-store.js'
 
 /** True if the volume's slot is gone. A restored service has no tasks at first, but its slots will come. */
-export function hasLostItsSlot(view: View, { service: id, slot, path }: Omit<SlotVolume, 'name'>): boolean {
+export function hasLostItsSlot(view: StoreView, { service: id, slot, path }: Omit<SlotVolume, 'name'>): boolean {
   const service = view.service(id)
   const mode = service && view.spec(id, service.specVersion)?.mode
   if (service === undefined || mode === undefined) return true
@@ -32,14 +32,14 @@ export function slotOf(name: string): number {
 }
 
 /** The tasks of a slot. For slot 0, those of the global service on the node. */
-export function tasksAt(view: View, service: string, slot: number, node: string): readonly Task[] {
+export function tasksAt(view: StoreView, service: string, slot: number, node: string): readonly Task[] {
   return slot === 0
     ? [...view.tasksOfNode(node)].filter((task) => task.service === service)
     : [...view.tasksOfSlot(service, slot)]
 }
 
 /** The other recorded volumes of the same slot and path. */
-export function rivalsOf(view: View, service: Service, { name }: VolumeBinding): readonly VolumeBinding[] {
+export function rivalsOf(view: StoreView, service: Service, { name }: VolumeBinding): readonly VolumeBinding[] {
   const isRival = (other: string): boolean =>
     other !== name &&
     pathOf(other) === pathOf(name) &&
@@ -47,12 +47,12 @@ export function rivalsOf(view: View, service: Service, { name }: VolumeBinding):
   return slotVolumesOf(view, service, slotOf(name)).filter((other) => isRival(other.name))
 }
 
-export function usersOf(view: View, { automatic }: VolumeBinding): readonly Task[] {
+export function usersOf(view: StoreView, { automatic }: VolumeBinding): readonly Task[] {
   return automatic?.tasks.flatMap((id) => view.taskById(id) ?? []) ?? []
 }
 
 /** False once the task has ended, or was given up together with its node. */
-export function mayStillWrite(view: View, task: Task): boolean {
+export function mayStillWrite(view: StoreView, task: Task): boolean {
   return !isTerminal(task.observed) && (isMeantToRun(task) || !nodeIsGone(view, task))
 }
 
@@ -62,12 +62,12 @@ export function hasStarted(task: Task): boolean {
 }
 
 /** True if the task runs, and is not about to stop. */
-export function isAtWork(view: View, task: Task): boolean {
+export function isAtWork(view: StoreView, task: Task): boolean {
   return hasStarted(task) && !isTerminal(task.observed) && isMeantToRun(task) && !nodeIsGone(view, task)
 }
 
 /** When a task last had the volume. Infinite while one is at work. */
-export function lastUseOf(view: View, binding: VolumeBinding): number {
+export function lastUseOf(view: StoreView, binding: VolumeBinding): number {
   const ends = usersOf(view, binding).map((task) => {
     if (isAtWork(view, task)) return Number.POSITIVE_INFINITY
     return hasStarted(task) ? task.observedAtMs : 0
@@ -80,18 +80,18 @@ export function isSkipped({ spec }: Service, path: string): boolean {
 }
 
 /** True if no other replica can stand in for the task, and no job begins anew in it. */
-export function isSingleReplica(view: View, { id, specVersion, spec }: Service): boolean {
+export function isSingleReplica(view: StoreView, { id, specVersion, spec }: Service): boolean {
   const mode = view.spec(id, specVersion)?.mode
   return mode !== undefined && !mode.isGlobal && mode.job === undefined && (spec.autoscale?.max ?? mode.replicas) <= 1
 }
 
 /** True if the service's next task mounts the volume, and if no mount around it carries its data. */
-export function isMountedNext(view: View, { id, specVersion }: Service, { name }: VolumeBinding): boolean {
+export function isMountedNext(view: StoreView, { id, specVersion }: Service, { name }: VolumeBinding): boolean {
   return movableVolumesOfTask(view, { service: id, specVersion, slot: slotOf(name) }).some((each) => each.name === name)
 }
 
 /** True if a database's marker file in this volume keeps its task on its node. */
-export function mayHoldDatabase(view: View, binding: VolumeBinding): boolean {
+export function mayHoldDatabase(view: StoreView, binding: VolumeBinding): boolean {
   const service = binding.automatic?.kind === 'image' ? view.service(binding.automatic.service) : undefined
   if (service === undefined || !isSingleReplica(view, service)) return false
   return !isSkipped(service, pathOf(binding.name)) && isMountedNext(view, service, binding)

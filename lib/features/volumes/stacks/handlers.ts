@@ -24,7 +24,7 @@ import {
 } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { surveyNode } from '../slots/controller.js'
 import { transferError } from '../transfers/begin.js'
 import { nodeForStack, placeOp, prepareMove } from './move.js'
@@ -97,7 +97,7 @@ export function stackMoveHandlers(deps: FilesDeps, { submit, once }: CommandWrit
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
-function stackNamed(view: View, { namespace }: CallContext, name: string): StackNode {
+function stackNamed(view: StoreView, { namespace }: CallContext, name: string): StackNode {
   if (!stacksMayMove(view)) {
     const message = `moving a stack or restoring its project files needs feature level ${stackNodesLevel}; upgrade the managers (skein level show)`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
@@ -110,7 +110,7 @@ function stackNamed(view: View, { namespace }: CallContext, name: string): Stack
 }
 
 /** Only a service's mount gives the right to a path of the host. @throws {SkeinError} */
-function writableNodeOf(view: View, context: CallContext, stack: StackNode, path: string) {
+function writableNodeOf(view: StoreView, context: CallContext, stack: StackNode, path: string) {
   rejectWithoutHostPaths(view, context)
   if (!projectPathsOf(view, stack).some((each) => each.path === path))
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `stack ${stack.stack} mounts no project files at ${path}`, {
@@ -124,14 +124,14 @@ function writableNodeOf(view: View, context: CallContext, stack: StackNode, path
 }
 
 /** A namespace's services may outlast the permission with which they were deployed. */
-function rejectWithoutHostPaths(view: View, { namespace }: CallContext): void {
+function rejectWithoutHostPaths(view: StoreView, { namespace }: CallContext): void {
   if (namespace === defaultNamespace || isAllowed('host-paths', view.namespace(namespace)?.allow)) return
   throw transferError(
     `namespace ${namespace} needs the permission host-paths to write project files to a node; ask the cluster's admin`,
   )
 }
 
-function runningServicesOf(view: View, stack: StackNode): BegunStackMove['services'] {
+function runningServicesOf(view: StoreView, stack: StackNode): BegunStackMove['services'] {
   const runs = (id: string) => [...view.tasksOfService(id)].some((task) => isMeantToRun(task) && !isTerminal(task.observed))
   return membersOf(view, stack).flatMap(({ id, spec }) =>
     stackConstraintOf(spec) !== undefined && spec.mode?.job === undefined && runs(id) ? { id, name: spec.name } : [],
@@ -139,7 +139,7 @@ function runningServicesOf(view: View, stack: StackNode): BegunStackMove['servic
 }
 
 /** What a stack has lost with its node. */
-function lostDataMessages(view: View, stack: StackNode, present: readonly string[]): readonly string[] {
+function lostDataMessages(view: StoreView, stack: StackNode, present: readonly string[]): readonly string[] {
   const waits = (what: string, name: string) =>
     `${what} was on ${stack.node}, so its tasks wait; restore it with \`skein volume restore ${shellName(name)} --from URL\``
   const lost = bindingsOfStack(view, stack).filter(

@@ -7,11 +7,11 @@ import { sourceOf } from '../../../model/data/volume.js'
 import { type StackNode, stackConstraintOf } from '../../../model/stacks/stack-node.js'
 import { movingWith } from '../../../protocol/store/resources/stack/data.js'
 import { membersOf } from '../../../protocol/store/resources/stack/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { fatesOf } from '../fates.js'
 import type { TransferDeps } from '../transfers/begin.js'
 
-export function hostPathsOf(view: View, stack: StackNode) {
+export function hostPathsOf(view: StoreView, stack: StackNode) {
   const moved = movingWith(view, stack).map(sourceOf)
   return membersOf(view, stack).flatMap(({ id, specVersion }) => {
     const spec = view.spec(id, specVersion)

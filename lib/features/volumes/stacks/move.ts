@@ -16,7 +16,7 @@ import {
 } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import { activeTransferOf } from '../../../protocol/store/resources/transfer/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { movePlan, transferError } from '../transfers/begin.js'
 import { hostPathsOf, unmovedVolumesOf } from './left-behind.js'
 import { digestOfFiles, type FilesDeps, readFiles, readFilesTimeoutMs, stateOfFiles } from './read-files.js'
@@ -38,7 +38,7 @@ export interface PreparedMove {
 }
 
 /** @param planned The moves that will begin with this one. @throws {SkeinError} ERR_SKEIN_PRECONDITION if no node fits */
-export function nodeForStack(view: View, stack: StackNode, planned: readonly TransferPlan[] = []): Node {
+export function nodeForStack(view: StoreView, stack: StackNode, planned: readonly TransferPlan[] = []): Node {
   const [from, names] = [view.nodeByName(stack.node), movingWith(view, stack)]
   const [best] = targetsFor(view, names, from?.id, planned, stack)
   if (best !== undefined) return best
@@ -49,7 +49,7 @@ export function nodeForStack(view: View, stack: StackNode, planned: readonly Tra
 }
 
 /** The operation for a stack without bound data on its node. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function placeOp(view: View, stack: StackNode, to: Node, has: readonly string[] = []): Op {
+export function placeOp(view: StoreView, stack: StackNode, to: Node, has: readonly string[] = []): Op {
   rejectUnfit(view, stack, to)
   return { op: 'stackNode.place', stack: stack.stack, ...inNamespace(stack.namespace), from: stack.node, to: to.name, has }
 }
@@ -119,7 +119,7 @@ export async function evacuateStacks(deps: FilesDeps, from: Node, idOf: (name: s
   return { ops, plans }
 }
 
-function rejectUnfit(view: View, stack: StackNode, to: Node): void {
+function rejectUnfit(view: StoreView, stack: StackNode, to: Node): void {
   const needsEngine = slotsOfStack(view, stack).some(({ service }) => view.service(service)?.spec.task.image !== undefined)
   const absence = needsEngine || to.state !== 'ready' ? absenceOf(to) : undefined
   const blocker = absence ?? unsuitabilityOf(view, movingWith(view, stack), to, stack)

@@ -6,13 +6,13 @@ import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
 import { filesLimits } from '../../../model/data/files.js'
 import { isWithin } from '../../../model/data/transfer.js'
 import type { Node } from '../../../model/nodes/node.js'
-import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import type { ProjectPath } from '../../../protocol/store/resources/stack/queries.js'
-import { type Change, changesIn, PermanentMirrorError } from '../../../runtime/files/mirror/changes.js'
+import { changesIn, type MirrorChange, PermanentMirrorError } from '../../../runtime/files/mirror/changes.js'
 import type { RootLook } from '../../../runtime/files/mirror/commands.js'
 import { inspectTimeoutMs, type TransferDeps } from '../transfers/begin.js'
 
-export type FilesDeps = TransferDeps & { readonly bulk: Bulk }
+export type FilesDeps = TransferDeps & { readonly bulk: BulkTransport }
 
 export const readFilesTimeoutMs = 30_000
 
@@ -41,7 +41,7 @@ export async function* readFiles(
   node: Node,
   { path, inner }: ProjectPath,
   signal: AbortSignal,
-): AsyncGenerator<Change> {
+): AsyncGenerator<MirrorChange> {
   const absence = absenceOf(node)
   if (absence !== undefined) throw new PermanentMirrorError(absence)
   if ((await stateOfFiles(deps, node.id, path)) === 'missing') throw new PermanentMirrorError(`${node.name} lacks it`)
@@ -65,7 +65,7 @@ export async function* readFiles(
 }
 
 /** The limit is that of an upload. */
-async function* withinLimit(changes: AsyncIterable<Change>): AsyncGenerator<Change> {
+async function* withinLimit(changes: AsyncIterable<MirrorChange>): AsyncGenerator<MirrorChange> {
   const { bytesMax, entriesMax } = filesLimits.mount
   let [sizeBytes, entries] = [0, 0]
   for await (const change of changes) {
@@ -80,7 +80,7 @@ async function* withinLimit(changes: AsyncIterable<Change>): AsyncGenerator<Chan
 }
 
 /** Equal for the same names and contents. Times and owners do not count, because every checkout has its own. */
-export async function digestOfFiles(changes: AsyncIterable<Change>): Promise<string> {
+export async function digestOfFiles(changes: AsyncIterable<MirrorChange>): Promise<string> {
   const hash = createHash('sha256')
   for await (const change of changes) {
     if (change.type === 'data') hash.update(`${change.at}\0`).update(change.bytes)

@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto'
 import { feedBytesMax } from '../../../protocol/contract/data/transfers.js'
-import { type Change, frameOf, framesOf } from '../../../runtime/files/mirror/changes.js'
+import { frameOf, framesOf, type MirrorChange } from '../../../runtime/files/mirror/changes.js'
 import { transferError } from '../transfers/begin.js'
 import { type FilesDeps, markerOf, readFilesTimeoutMs } from './read-files.js'
 
@@ -49,7 +49,7 @@ export class FilesWriter {
   /** The marker goes in a second session, after the files are on the disk. */
   async finish(offset: number): Promise<void> {
     await this.#complete(offset)
-    const changes: Change[] = [
+    const changes: MirrorChange[] = [
       { type: 'remove', path: marker.path },
       { type: 'end', totalBytes: 0, changedBytes: 0 },
     ]
@@ -59,7 +59,7 @@ export class FilesWriter {
   }
 
   /** Writes nothing if the first change cannot be read. */
-  async writeAll(changes: AsyncIterable<Change>): Promise<void> {
+  async writeAll(changes: AsyncIterable<MirrorChange>): Promise<void> {
     let offset: number | undefined
     try {
       for await (const frames of framesOf(changes, feedBytesMax)) {

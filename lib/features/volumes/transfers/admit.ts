@@ -27,7 +27,7 @@ import {
   volumeOwnerOf,
   volumeOwnersOfTask,
 } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { bindingsOfPath } from '../../../scheduler/index.js'
 import { writeHoldReason } from '../disks/holds.js'
 import { admitSlotVolumes } from '../slots/admit.js'
@@ -114,7 +114,7 @@ export async function admitTask(
 }
 
 /** The task's read-only folders that its service has already had on this node. */
-function foldersReadBefore(view: View, task: Task): readonly string[] {
+function foldersReadBefore(view: StoreView, task: Task): readonly string[] {
   const paths = dataOfTask(view, task).flatMap(({ source, isWritten }) => (isPath(source) && !isWritten ? source : []))
   if (paths.length === 0) return []
   const others = [...view.tasksOfNode(task.node ?? '')].filter(({ service }) => service === task.service)
@@ -122,12 +122,12 @@ function foldersReadBefore(view: View, task: Task): readonly string[] {
 }
 
 /** A task never waits for a loose volume. */
-function checkedDataOf(view: View, task: Task): readonly SlotData[] {
+function checkedDataOf(view: StoreView, task: Task): readonly SlotData[] {
   return dataOfTask(view, task).filter(({ name, binds }) => binds || !isSlotVolume(name))
 }
 
 /** A task must not take for its data what a transfer is writing, or has left behind. */
-function occupiedData(view: View, task: Task): { readonly name: string; readonly why: string } | undefined {
+function occupiedData(view: StoreView, task: Task): { readonly name: string; readonly why: string } | undefined {
   for (const { name, source } of checkedDataOf(view, task)) {
     const occupant = occupantOf(view, task.node ?? '', source)
     if (occupant === undefined) continue
@@ -138,7 +138,7 @@ function occupiedData(view: View, task: Task): { readonly name: string; readonly
 }
 
 /** The task's own bindings. For a path that has no data under its own binding, another service's binding on the node counts. */
-function mountedBy(view: View, task: Task): readonly Mounted[] {
+function mountedBy(view: StoreView, task: Task): readonly Mounted[] {
   return checkedDataOf(view, task).flatMap(({ name, isWritten }) => {
     const here = [name, ...(isPath(name) ? bindingsOfPath(view, name) : [])].flatMap((each) =>
       volumeOwnerOf(view, each)?.node === task.node ? (view.volume(each) ?? []) : [],
@@ -158,7 +158,7 @@ function isSought({ name, hasData }: VolumeBinding, { slot }: Task): boolean {
 }
 
 /** A directory on another node counts only if the task may run there, and no other slot of the service has it. */
-function isCandidate(view: View, task: Task, name: string, node: Node): boolean {
+function isCandidate(view: StoreView, task: Task, name: string, node: Node): boolean {
   if (!isPath(name)) return true
   if (node.availability !== 'active') return false
   if (!meetsConstraints(node, view.spec(task.service, task.specVersion)?.placement.constraints ?? [])) return false
@@ -167,7 +167,7 @@ function isCandidate(view: View, task: Task, name: string, node: Node): boolean 
 }
 
 /** Only a preparing task can show a reason. A task that was ready before its peer restarted makes way for a new one. */
-export function explainOps(view: View, task: Task, reason: string, binding?: string): readonly Op[] {
+export function explainOps(view: StoreView, task: Task, reason: string, binding?: string): readonly Op[] {
   if (task.observed === 'ready') return displaceOps(view, [task])
   const byHand = hasMarks(view) ? '' : '; until all managers are upgraded, create or free the volume by hand'
   const status = taskStatus({

@@ -12,7 +12,7 @@ import { rejectTooManyVolumes } from '../../../protocol/store/resources/namespac
 import { scopedIn } from '../../../protocol/store/resources/namespace/queries.js'
 import { placedWithStack } from '../../../protocol/store/resources/stack/queries.js'
 import { hasMarks } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { severalCopies } from './data-decision.js'
 
 export interface PlannedSpec {
@@ -22,7 +22,7 @@ export interface PlannedSpec {
 }
 
 /** The spec's secrets, configs and networks need not exist yet. */
-export function plannedIn(view: View, namespace: string, service: string, inputSpec: ServiceSpec): PlannedSpec {
+export function plannedIn(view: StoreView, namespace: string, service: string, inputSpec: ServiceSpec): PlannedSpec {
   const { resolved } = resolveServiceSpec(inputSpec)
   return { service, spec: placedWithStack(view, { ...resolved, task: { ...resolved.task, ...scopedIn(view, namespace) } }) }
 }
@@ -34,7 +34,7 @@ export type AdoptOp = Extract<Op, { op: 'volume.adopt' }>
  * ERR_SKEIN_OVER_QUOTA
  */
 export async function adoptVolumes(
-  view: View,
+  view: StoreView,
   engines: NodeEngines,
   planned: readonly PlannedSpec[],
 ): Promise<readonly AdoptOp[]> {
@@ -54,7 +54,7 @@ export async function adoptVolumes(
 
 /** Pure. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export function chooseCopies(
-  view: View,
+  view: StoreView,
   planned: readonly PlannedSpec[],
   responses: readonly EngineResponse<'listVolumes'>[],
 ): readonly AdoptOp[] {
@@ -86,7 +86,7 @@ export function chooseCopies(
 }
 
 /** A global service has the volume on every node, and no copy is more right than another. */
-function isPerNode(view: View, planned: readonly PlannedSpec[], name: string): boolean {
+function isPerNode(view: StoreView, planned: readonly PlannedSpec[], name: string): boolean {
   return [...view.services()].some(({ id, specVersion }) => {
     const spec = planned.find(({ service }) => service === id)?.spec ?? view.spec(id, specVersion)
     return spec?.mode.isGlobal === true && volumesOf(spec, id, 1).includes(name)

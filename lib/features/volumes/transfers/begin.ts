@@ -13,11 +13,11 @@ import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { restorePointsOf } from '../../../protocol/store/resources/backup/restore-points.js'
 import { rejectBusy } from '../../../protocol/store/resources/transfer/ends.js'
-import { checkPlan, taken } from '../../../protocol/store/resources/transfer/ops.js'
+import { checkPlan, volumeExistsError } from '../../../protocol/store/resources/transfer/ops.js'
 import { occupantOf, sourcesWithData } from '../../../protocol/store/resources/transfer/queries.js'
 import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { slotLabelsOf } from '../../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { evaluateData } from './data-decision.js'
 
 export type TransferDeps = Pick<ControlDeps, 'store' | 'engines'>
@@ -30,7 +30,7 @@ export function transferError(message: string): SkeinError {
 }
 
 /** The node that has the data, if it can send it. */
-export function senderOf(view: View, name: string): Node {
+export function senderOf(view: StoreView, name: string): Node {
   const owner = volumeOwnerOf(view, name)
   if (owner === undefined) {
     const message = `${describeData(name)}: none is bound to a node; see the list of volumes`
@@ -42,7 +42,7 @@ export function senderOf(view: View, name: string): Node {
   throw transferError(`the ${describeData(name)} cannot be read: ${absence}`)
 }
 
-export function sameNamespace(view: View, name: string, names: readonly string[]): readonly string[] {
+export function sameNamespace(view: StoreView, name: string, names: readonly string[]): readonly string[] {
   if (names.every((each) => namespaceOfData(view, each) === namespaceOfData(view, name))) return names
   throw transferError(
     `the ${describeData(name)} is tied to data of another namespace; the cluster's admin can move both with node drain --move-volumes`,
@@ -102,12 +102,12 @@ export async function movePlan(
     const inspections = await checkTarget(deps, plan, target)
     const shared = inspections.findIndex(({ identity }, index) => identity !== '' && identity === own[index]?.identity)
     if (shared >= 0)
-      throw taken(parts[shared]?.source ?? '', target.name, 'both nodes see the same one, so bind it there instead')
+      throw volumeExistsError(parts[shared]?.source ?? '', target.name, 'both nodes see the same one, so bind it there instead')
     return plan
   })
 }
 
-export function returnPlan(view: View, id: string, name: string): TransferPlan {
+export function returnPlan(view: StoreView, id: string, name: string): TransferPlan {
   const [copy] = [...view.dataCopies()]
     .filter(({ kind, names, isDropped }) => kind === 'source' && !isDropped && names.includes(name))
     .sort((a, b) => b.atMs - a.atMs)
@@ -166,18 +166,18 @@ export async function checkTarget({ store, engines }: TransferDeps, plan: Transf
     const hint = occupant.isDropped
       ? 'it is being deleted, so try again in a moment'
       : `${newer}${back}delete it with \`skein volume snapshot rm ${occupant.id}\``
-    throw taken(source, target.name, hint)
+    throw volumeExistsError(source, target.name, hint)
   }
   if (kind === 'move' || spare !== undefined) checkPlan(view, plan)
   const places = parts.filter(({ overwrites }) => !overwrites).map(({ source }) => ({ source }))
   const inspections = await engines.call(target.id, 'lookAtData', { places }, inspectTimeoutMs)
   const full = places.find((_location, index) => inspections[index]?.state !== 'missing' && inspections[index]?.state !== 'empty')
-  if (full !== undefined) throw taken(full.source, target.name)
+  if (full !== undefined) throw volumeExistsError(full.source, target.name)
   return inspections
 }
 
 /** The data that a move has left behind may be better than the state that a restore brings. */
-function retainedCopyMessage(view: View, name: string, { kind, atMs, nodeName }: DataCopy): string {
+function retainedCopyMessage(view: StoreView, name: string, { kind, atMs, nodeName }: DataCopy): string {
   if (kind !== 'source' && kind !== 'replaced') return ''
   const [newest] = restorePointsOf(view, name)
   const order =

@@ -7,12 +7,12 @@ import { unknownNode } from '../../../model/legacy-text/markers.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { newestBackupOf, restorePointsOf } from '../../../protocol/store/resources/backup/restore-points.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { volumeOwnersFor } from '../../../scheduler/index.js'
 import { holdsOn } from '../disks/holds.js'
 
 /** Names the owner nodes that `reason` does not, and gives a task that waits for its data's node the ways out. */
-export function ownerNodesHint(view: View, task: Task, reason: string): string {
+export function ownerNodesHint(view: StoreView, task: Task, reason: string): string {
   const isPending = task.observed === 'pending'
   const owners = isPending ? volumeOwnersFor(view, task) : volumeOwnersOfTask(view, task)
   const awaited = owners.find(({ volume }) => isLost(view.volume(volume)))
@@ -36,7 +36,7 @@ export function ownerNodesHint(view: View, task: Task, reason: string): string {
 }
 
 /** Offers the source of a move, or the newest restore points, to a task whose data is out of reach. skein never falls back to a copy by itself. */
-export function restoreHint(view: View, task: Task, nowMs: number): string {
+export function restoreHint(view: StoreView, task: Task, nowMs: number): string {
   for (const { volume, node } of volumeOwnersOfTask(view, task)) {
     const isDown = (view.node(node)?.state ?? 'down') === 'down'
     if (!isDown && !(task.observed === 'preparing' && waitsForData(task) && !holdsOn(view, task).length)) continue
@@ -65,7 +65,7 @@ export function restoreHint(view: View, task: Task, nowMs: number): string {
 
 /** Names the volume's newest off-site backup, unless the snapshot is at least as new. Only the cluster's admin may see the URL. */
 export function newerBackupMessage(
-  view: View,
+  view: StoreView,
   name: string,
   snapshotAtMs: number | undefined,
   nowMs: number,

@@ -2,9 +2,9 @@
 import { randomUUID } from 'node:crypto'
 import { type DataCopy, isActive } from '../../../model/data/transfer.js'
 import { describeData, sourceOf } from '../../../model/data/volume.js'
-import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { frameOf } from '../../../runtime/files/mirror/changes.js'
 import { faultOfData, senderOf, type TransferDeps, transferError } from './begin.js'
 import { snapshotLocationsOf } from './locations.js'
@@ -23,7 +23,7 @@ interface Export {
 const requestTimeoutMs = 30_000
 
 export async function* exportFrames(
-  deps: TransferDeps & { readonly bulk: Bulk },
+  deps: TransferDeps & { readonly bulk: BulkTransport },
   { name, dataCopy, live, have = new Uint8Array(), mustBeIntact }: Export,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
@@ -54,7 +54,7 @@ export async function* exportFrames(
 }
 
 /** The ids of the restores that may have written the data. */
-function writingRestoresOf(view: View, name: string): readonly string[] {
+function writingRestoresOf(view: StoreView, name: string): readonly string[] {
   const restores = [...view.transfers()].filter(({ kind, names }) => kind === 'restore' && names.includes(name))
   return restores.flatMap((each) => (isActive(each) && view.volume(name)?.awaits !== 'restore' ? [] : each.id))
 }

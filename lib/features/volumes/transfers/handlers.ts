@@ -21,9 +21,9 @@ import { saysDiskIsFull, transferReasonOf } from '../../../model/legacy-text/tra
 import { levelOf } from '../../../model/level.js'
 import { describeTransferReason } from '../../../model/reasons/transfer.js'
 import { isTerminal } from '../../../model/tasks/task.js'
-import { inNamespace, sees, type Visibility } from '../../../model/tenants/namespace.js'
+import { canSee, inNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import type { SpareCopy, transferMethods, VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
-import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import { confinedNamespaceOf as namespaceOfCaller } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode } from '../../../protocol/store/index.js'
@@ -39,7 +39,7 @@ import {
   tasksWithData,
 } from '../../../protocol/store/resources/transfer/queries.js'
 import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { frameOf } from '../../../runtime/files/mirror/changes.js'
 import { existingCopies } from '../disks/existing-copies.js'
 import { bindingNamed } from '../handlers.js'
@@ -62,7 +62,7 @@ const requestTimeoutMs = 30_000
 const never = new AbortController().signal
 
 export function transferHandlers(
-  deps: ControlDeps & { readonly bulk: Bulk },
+  deps: ControlDeps & { readonly bulk: BulkTransport },
   { submit, once }: CommandWriter,
   finished: FinishedTransfers,
 ): Handlers<keyof typeof transferMethods> {
@@ -203,7 +203,7 @@ export function transferHandlers(
     'volumes.pin': ({ id, isPinned }, context) =>
       once(context, () => {
         const { namespace } = view().dataCopy(id) ?? view().transfer(id) ?? missing('copy', id)
-        if (!sees(context, { ...inNamespace(namespace) })) missing('copy', id)
+        if (!canSee(context, { ...inNamespace(namespace) })) missing('copy', id)
         return submit([{ op: 'spare.pin', id, isPinned }], context)
       }),
     'volumes.restore': async ({ name: inputName, copy, to, force, all }, context) => {
@@ -240,17 +240,17 @@ export function transferHandlers(
     'volumes.transfer': async ({ id }, context) => {
       const transfer = view().transfer(id) ?? finished.get(id)
       const found = transfer && present(view(), transfer)
-      return found && (sees(context, found) || namespaceOfCaller(context.principal) === undefined)
+      return found && (canSee(context, found) || namespaceOfCaller(context.principal) === undefined)
         ? found
         : missing('transfer', id)
     },
     'volumes.transfers': async (_params, context) => {
       const items = [...view().transfers()].sort((a, b) => b.startedAtMs - a.startedAtMs).map((each) => present(view(), each))
-      return { items: items.filter((each) => sees(context, each)), version: view().version, stale: false }
+      return { items: items.filter((each) => canSee(context, each)), version: view().version, stale: false }
     },
     'volumes.copies': async ({ retired = false }, context) => {
       const copies = [...view().dataCopies()]
-        .filter((each) => !each.isDropped && sees(context, each) && Boolean(each.retired) === retired)
+        .filter((each) => !each.isDropped && canSee(context, each) && Boolean(each.retired) === retired)
         .sort((a, b) => b.atMs - a.atMs)
       return { items: (await existingCopies(deps, copies)).map(presentCopy), version: view().version, stale: false }
     },
@@ -331,16 +331,16 @@ function missing(kind: string, ref: string, advice?: string): never {
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none${advice ? `; ${advice}` : ''}`, { kind, ref })
 }
 
-function copyById(view: View, visibility: Visibility, id: string): DataCopy {
+function copyById(view: StoreView, visibility: Visibility, id: string): DataCopy {
   const copy = view.dataCopy(id)
-  if (copy !== undefined && !copy.isDropped && sees(visibility, copy)) return copy
+  if (copy !== undefined && !copy.isDropped && canSee(visibility, copy)) return copy
   const expired =
     'that retired volume has expired, was deleted early, or is in use again (see `skein events`), so nothing was changed'
   return missing('copy', id, id.startsWith(retiredPrefix) ? expired : undefined)
 }
 
 /** The newest copy is the newest whose node is up. */
-function copyNamed(view: View, visibility: Visibility, name: string, id = 'newest', advice?: string): DataCopy {
+function copyNamed(view: StoreView, visibility: Visibility, name: string, id = 'newest', advice?: string): DataCopy {
   const all = id === 'newest' ? copiesOf(view, name) : [copyById(view, visibility, id)]
   const copy = all.find((each) => nodeOfCopy(view, each)?.state === 'ready') ?? all[0]
   const isComplete = copy?.kind === 'copy' || copy?.retired !== undefined || (copy?.kind === 'upload' && !copy.isOpen)
@@ -365,13 +365,13 @@ function passedOver(
 }
 
 /** The bindings in a restore's copy that it leaves alone. */
-function untouchedBy(view: View, { spare = '', names }: Transfer): readonly string[] {
+function untouchedBy(view: StoreView, { spare = '', names }: Transfer): readonly string[] {
   const { names: all = [], sources = [], retired } = view.dataCopy(spare) ?? {}
   const restored = names.map(withoutEngineName)
   return retired ? [] : all.filter((name) => !restored.includes(withoutEngineName(name)) && sources.includes(sourceOf(name)))
 }
 
-function presentRestore(view: View, transfer: Transfer): Partial<VolumeTransfer> {
+function presentRestore(view: StoreView, transfer: Transfer): Partial<VolumeTransfer> {
   const { leg, parts } = transfer
   const [undo, untouched] = [undoCopyOf(view, transfer), untouchedBy(view, transfer).map(unscopedData)]
   const isUnguarded = levelOf(view.cluster) < safeguardsLevel && parts.some(({ overwrites }) => overwrites)
@@ -384,7 +384,7 @@ function presentRestore(view: View, transfer: Transfer): Partial<VolumeTransfer>
   }
 }
 
-function present(view: View, transfer: Transfer): VolumeTransfer {
+function present(view: StoreView, transfer: Transfer): VolumeTransfer {
   const { id, kind, names, from, to, phase, copiedBytes, totalBytes, failedTask, startedAtMs } = transfer
   const where = inNamespace(namespaceOfData(view, names[0] ?? ''))
   const cause = transferReasonOf(transfer)

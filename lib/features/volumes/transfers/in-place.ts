@@ -8,7 +8,7 @@ import { describeData, isPath, sourceOf, unseenMark } from '../../../model/data/
 import type { Op } from '../../../protocol/store/command.js'
 import { closureOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 import { warningsOfFollowers } from '../stacks/present-files.js'
 import { inspectTimeoutMs, type TransferDeps, transferError } from './begin.js'
@@ -50,7 +50,7 @@ export async function arrivalOps({ store, engines }: TransferDeps, id: string, c
   ]
 }
 
-function namesIn(view: View, { names, sources: [source = ''] }: DataCopy): readonly string[] {
+function namesIn(view: StoreView, { names, sources: [source = ''] }: DataCopy): readonly string[] {
   return closureOf(view, names, volumeOwnerOf(view, names[0] ?? '')?.node ?? '').filter((name) =>
     isWithin(sourceOf(name), source),
   )

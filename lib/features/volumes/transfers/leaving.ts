@@ -6,11 +6,11 @@ import type { Node } from '../../../model/nodes/node.js'
 import { groupOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { isMountedNext } from '../slots/volume-use.js'
 
 /** The names of the bindings. A loose volume that cannot move refuses no drain: it stays, and is named. */
-export function leavingData(view: View, from: Node, nowMs: number): readonly string[] {
+export function leavingData(view: StoreView, from: Node, nowMs: number): readonly string[] {
   const canMove = ({ name, automatic }: VolumeBinding): boolean => {
     const names = groupOf(view, [name], from.id)
     if (absenceOf(from) !== undefined || followersOf(view, names).length === 0) return false

@@ -13,11 +13,11 @@ import type { Task } from '../../../model/tasks/task.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { boundVolumesOfTask, lastRunOf, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { notableLocationsOf, wasEmpty } from '../fates.js'
 
 /** Once for each version of a service, and whenever a task has changed its node. */
-export function leftDataOps(view: View, task: Task, node: Node, imagePaths: readonly string[]): readonly Op[] {
+export function leftDataOps(view: StoreView, task: Task, node: Node, imagePaths: readonly string[]): readonly Op[] {
   const service = view.service(task.service)
   if (service === undefined || isOneOff(service.spec) || levelOf(view.cluster) < 3) return []
   const last = lastRunOf(view, task.service, task.slot)
@@ -39,7 +39,7 @@ export function leftDataOps(view: View, task: Task, node: Node, imagePaths: read
 }
 
 function leftOn(
-  view: View,
+  view: StoreView,
   service: Service,
   task: Task,
   o: { lastNode: string; imagePaths: readonly string[] },
@@ -53,7 +53,7 @@ function leftOn(
 }
 
 function ofVersion(
-  view: View,
+  view: StoreView,
   service: Service,
   task: Task,
   o: { last: Task | undefined; imagePaths: readonly string[] },
@@ -77,7 +77,7 @@ function ofVersion(
 }
 
 /** A restore that came before the service knew no image, and so wrote everything into the mount around the VOLUME. */
-function hiddenDataMessage(view: View, task: Task, createdAtMs: number): string {
+function hiddenDataMessage(view: StoreView, task: Task, createdAtMs: number): string {
   const restores = [...view.transfers()].filter(({ kind, startedAtMs }) => kind === 'restore' && startedAtMs < createdAtMs)
   const name = boundVolumesOfTask(view, task).find((each) => restores.some(({ names }) => names.includes(each)))
   return name === undefined

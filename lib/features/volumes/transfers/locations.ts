@@ -5,7 +5,7 @@ import { legIdOf } from '../../../model/data/restore.js'
 import { type DataCopy, liesApart, type NodeRef, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import { copiesInNamespace } from '../../../protocol/store/resources/transfer/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 
 export function snapshotLocationsOf(copy: Pick<DataCopy, 'id' | 'kind' | 'sources' | 'isInPlace'>): readonly DataPlace[] {
@@ -50,7 +50,7 @@ export function originOf({ spare, parts }: TransferPlan): readonly DataPlace[] {
 }
 
 /** Undefined without a quota. @param leaving The data copies that the new one replaces. */
-export function bytesLeftIn(view: View, namespace: string | undefined, leaving: readonly DataCopy[]): number | undefined {
+export function bytesLeftIn(view: StoreView, namespace: string | undefined, leaving: readonly DataCopy[]): number | undefined {
   const limit = quotaOf(view, namespace, 'volumeCopyBytes')
   return (
     limit &&

@@ -16,7 +16,7 @@ import { levelOf } from '../../../model/level.js'
 import { taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { copiesDisplacedBy } from '../../../protocol/store/resources/transfer/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import type { DataPlace, Stillness } from '../../../runtime/drivers/engine-data.js'
 import { faultOfData } from './begin.js'
 import { mayBeSame } from './data-decision.js'
@@ -169,7 +169,7 @@ function stillnessOf({ kind, phase, leg, parts }: Transfer, sent: readonly DataP
 }
 
 /** A copy that was taken at level 6 records its `keep`. */
-function mayLackInner(view: View, { kind, leg, spare = '' }: Transfer): boolean {
+function mayLackInner(view: StoreView, { kind, leg, spare = '' }: Transfer): boolean {
   const { keep, isUndo } = view.dataCopy(spare) ?? {}
   return kind === 'restore' && leg !== 'revert' && keep === undefined && !isUndo
 }

@@ -5,9 +5,12 @@ import { wasScheduled } from '../../../control/orchestrator/volumes/snapshot-spa
 import { coversNames, isActive, type Transfer } from '../../../model/data/transfer.js'
 import type { VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
 import { copiesDisplacedBy } from '../../../protocol/store/resources/transfer/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
-export function presentRetention(view: View, transfer: Transfer): Pick<VolumeTransfer, 'isPinned' | 'retention' | 'warnings'> {
+export function presentRetention(
+  view: StoreView,
+  transfer: Transfer,
+): Pick<VolumeTransfer, 'isPinned' | 'retention' | 'warnings'> {
   const { id, keep, phase } = transfer
   if (keep === undefined || !(isActive(transfer) || phase === 'done')) return {}
   if ((view.dataCopy(id) ?? transfer).isPinned) return { isPinned: true }
@@ -28,7 +31,7 @@ export function presentRetention(view: View, transfer: Transfer): Pick<VolumeTra
 }
 
 /** The time of the scheduled snapshot that displaces this one. Infinity without a schedule. */
-function expiryOf(view: View, transfer: Transfer, keep: number): number {
+function expiryOf(view: StoreView, transfer: Transfer, keep: number): number {
   const schedules = schedulesOf(view).filter((schedule) => coversNames(schedule, transfer))
   let atMs = transfer.startedAtMs
   for (let newer = 0; newer < keep && Number.isFinite(atMs); newer++)

@@ -1,23 +1,23 @@
 /** The operations that bind data to a node, and that take waiting tasks off the node where it was bound before. Pure. */
 import { SkeinError } from '../../../base/errors.js'
 import { describeData } from '../../../model/data/volume.js'
-import { isTerminal, rank, type Task } from '../../../model/tasks/task.js'
+import { isTerminal, type Task, taskStateRank } from '../../../model/tasks/task.js'
 import { taskStatus } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { boundVolumesOfTask, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 export type BindOp = Extract<Op, { op: 'volume.bind' }>
 
 /** Data that is mounted together with it, and has not been used yet, moves along. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function rebindOps(view: View, bind: BindOp): readonly Op[] {
+export function rebindOps(view: StoreView, bind: BindOp): readonly Op[] {
   const { name, node } = bind
   const from = volumeOwnerOf(view, name)
   if (from === undefined || from.node === node) return [bind]
   const tasks = [...view.tasksOfNode(from.node)].filter(
     (task) => !isTerminal(task.observed) && boundVolumesOfTask(view, task).includes(name),
   )
-  const running = tasks.find(({ observed }) => rank(observed) >= rank('starting'))
+  const running = tasks.find(({ observed }) => taskStateRank(observed) >= taskStateRank('starting'))
   if (running !== undefined && (view.node(from.node)?.state ?? 'down') !== 'down') {
     const service = view.spec(running.service, running.specVersion)?.name
     const message = `${service}.${running.slot} runs with the ${describeData(name)} on ${from.nodeName}; stop ${service}, copy the data, and bind it then`
@@ -34,12 +34,13 @@ export function rebindOps(view: View, bind: BindOp): readonly Op[] {
 }
 
 /** Ends tasks without using an attempt. A self-fencing task that may run is only told to stop, so that its successor waits. */
-export function displaceOps(view: View, tasks: readonly Task[]): readonly Op[] {
+export function displaceOps(view: StoreView, tasks: readonly Task[]): readonly Op[] {
   if (tasks.length === 0) return []
   const updates = tasks
     .filter(
       ({ service, specVersion, observed }) =>
-        rank(observed) < rank('starting') || view.spec(service, specVersion)?.task.selfFenceAfterMs === undefined,
+        taskStateRank(observed) < taskStateRank('starting') ||
+        view.spec(service, specVersion)?.task.selfFenceAfterMs === undefined,
     )
     .map(({ handle }) => ({ task: handle, state: 'rejected' as const, ...taskStatus({ code: 'displaced' }) }))
   return [

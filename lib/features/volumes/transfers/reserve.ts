@@ -5,15 +5,15 @@
 
 import { dataOf, isPath, keyOf } from '../../../model/data/volume.js'
 import type { Node } from '../../../model/nodes/node.js'
-import { addResources, fits, noResources } from '../../../model/spec/resources.js'
+import { addResources, noResources, resourcesFit } from '../../../model/spec/resources.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { bindingsOfPath, couldRun, tiedTo } from '../../../scheduler/index.js'
 import type { AdoptOp, PlannedSpec } from './adopt.js'
 
 /** Only first slots are reserved. The scheduler ties the volumes of further slots. */
-export function reserveOps(view: View, planned: readonly PlannedSpec[], adopted: readonly AdoptOp[]): readonly Op[] {
+export function reserveOps(view: StoreView, planned: readonly PlannedSpec[], adopted: readonly AdoptOp[]): readonly Op[] {
   const members = planned.map(({ service, spec }) => {
     // A name that holds the id of a new service is not known yet.
     const known = new Set(dataOf(spec, `${service}x`, 1).map(({ name }) => name))
@@ -41,7 +41,8 @@ export function reserveOps(view: View, planned: readonly PlannedSpec[], adopted:
       .filter((each) => owners.every((owner) => owner === each.id) && group.every(({ spec }) => couldRun(view, each, spec)))
       .filter(
         (each) =>
-          owners.length > 0 || fits(addResources(reservedOn(view, each), need), each.description?.resources ?? noResources),
+          owners.length > 0 ||
+          resourcesFit(addResources(reservedOn(view, each), need), each.description?.resources ?? noResources),
       )
       .sort((a, b) => load(a) - load(b))
     // The scheduler explains why the services cannot be together.
@@ -55,7 +56,7 @@ export function reserveOps(view: View, planned: readonly PlannedSpec[], adopted:
   return ops
 }
 
-function reservedOn(view: View, { id }: Node): typeof noResources {
+function reservedOn(view: StoreView, { id }: Node): typeof noResources {
   let reserved = noResources
   for (const { service, specVersion, holding } of view.sharesOfNode(id)) {
     const { cpuNanos, memoryBytes } = view.spec(service, specVersion)?.task.reserve ?? noResources

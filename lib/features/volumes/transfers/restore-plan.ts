@@ -10,11 +10,11 @@ import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { withServiceValues } from '../../../model/tasks/task-templates.js'
 import { rejectBusy } from '../../../protocol/store/resources/transfer/ends.js'
-import { taken } from '../../../protocol/store/resources/transfer/ops.js'
+import { volumeExistsError } from '../../../protocol/store/resources/transfer/ops.js'
 import { closureOf, groupOf, nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { boundVolumesOfTask, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { slotLabelsOf } from '../../../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { checkTarget, faultOfData, firstOf, inspectTimeoutMs, sameNamespace, type TransferDeps, transferError } from './begin.js'
 import { withSafeguards } from './safeguards.js'
 
@@ -82,14 +82,14 @@ export async function restorePlan(
   })
 }
 
-function sourceNodeOf(view: View, copy: DataCopy): Node {
+function sourceNodeOf(view: StoreView, copy: DataCopy): Node {
   const sourceNode = nodeOfCopy(view, copy)
   const absence = sourceNode === undefined ? `${copy.nodeName} is gone` : absenceOf(sourceNode)
   if (sourceNode !== undefined && absence === undefined) return sourceNode
   throw transferError(`the snapshot ${copy.id} cannot be read: ${absence}`)
 }
 
-function liveOwnerOf(view: View, name: string): Node | undefined {
+function liveOwnerOf(view: StoreView, name: string): Node | undefined {
   const node = view.node(volumeOwnerOf(view, name)?.node ?? '')
   return node?.state === 'down' ? undefined : node
 }
@@ -112,7 +112,7 @@ async function examine(deps: TransferDeps, bindings: readonly string[], source: 
 }
 
 /** The named part and the lost parts, or with `all` every part. */
-function choose(view: View, candidates: readonly Candidate[], { name, force, all }: RestoreRequest): readonly Candidate[] {
+function choose(view: StoreView, candidates: readonly Candidate[], { name, force, all }: RestoreRequest): readonly Candidate[] {
   const named = candidates.find(({ names }) => names.includes(name))
   if (named === undefined)
     throw transferError(`the snapshot has no data of the ${describeData(name)}; choose another with --copy`)
@@ -127,12 +127,17 @@ function choose(view: View, candidates: readonly Candidate[], { name, force, all
     throw transferError(`${message}; upgrade all managers, or restore both with --all`)
   }
   const intact = force ? undefined : chosen.find(({ state }) => state === 'data')
-  if (intact !== undefined) throw taken(intact.source, intact.owner?.name ?? '', 'replace its data with --force')
+  if (intact !== undefined) throw volumeExistsError(intact.source, intact.owner?.name ?? '', 'replace its data with --force')
   return chosen
 }
 
 /** The data stays on its node if it can. Lost data joins what the same tasks mount, or else stays beside its copy. */
-function targetsOf(view: View, names: readonly string[], owner: Node | undefined, sourceNode: Node | undefined): readonly Node[] {
+function targetsOf(
+  view: StoreView,
+  names: readonly string[],
+  owner: Node | undefined,
+  sourceNode: Node | undefined,
+): readonly Node[] {
   const able = targetsFor(view, names, undefined)
   if (able.length === 0) return [...view.nodes()]
   const among = (node: Node | undefined): readonly Node[] => able.filter(({ id }) => id === node?.id)
@@ -142,7 +147,7 @@ function targetsOf(view: View, names: readonly string[], owner: Node | undefined
 }
 
 /** The labels that a task would have given the volume. */
-export function labelsOf(view: View, source: string): Readonly<Record<string, string>> {
+export function labelsOf(view: StoreView, source: string): Readonly<Record<string, string>> {
   const [slot] = isPath(source) ? [] : followersOf(view, [source])
   const spec = slot && view.spec(slot.service, slot.specVersion)
   const mount = spec && withServiceValues(spec).mounts?.find((each) => each.type === 'volume' && each.source === source)

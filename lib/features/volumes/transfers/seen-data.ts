@@ -13,7 +13,7 @@ import { scopedOf } from '../../../model/tenants/scope.js'
 import { lastRunOf, type SlotRef, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { ownVolumesOfTask, pathOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { DataPlace, InnerVolume } from '../../../runtime/drivers/engine-data.js'
-import type { Destination } from '../../../runtime/files/mirror/changes.js'
+import type { ImportDestination } from '../../../runtime/files/mirror/changes.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
@@ -183,7 +183,7 @@ function locationOf({ service, slot, spec }: ImageUser, path: string): string | 
   return data && posix.join(data.source, ...folders, posix.relative(mount.target, path))
 }
 
-export async function destinationOf({ store, engines }: Deps, name: string): Promise<Destination> {
+export async function destinationOf({ store, engines }: Deps, name: string): Promise<ImportDestination> {
   const isSent = isCopyPath(name)
   const owner = engines.nodes().find(({ id }) => id === volumeOwnerOf(store.view(), name)?.node)
   const places = [{ source: sourceOf(name), folder: isSent ? rootName : '' }]

@@ -2,17 +2,17 @@
 
 import { copyPathOf, type FilesReport, filesRetainedAction } from '../../../model/data/files.js'
 import { isPath, namedSourceOf, type SlotData, sourceOf } from '../../../model/data/volume.js'
-import { clipped } from '../../../model/event.js'
+import { truncateEventText } from '../../../model/event.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { preDeployLabels } from '../../../model/spec/one-off.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { dataOfTask, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 export function retainedFilesOps(
-  view: View,
+  view: StoreView,
   task: Task,
   node: Node,
   report: Extract<FilesReport, { paths: unknown }>,
@@ -35,13 +35,15 @@ function eventOps(service: string, task: Task, detail: string): readonly Op[] {
   return [
     {
       op: 'events.add',
-      events: [{ kind: 'task', action: filesRetainedAction, name, detail: clipped(detail), ...inNamespace(task.namespace) }],
+      events: [
+        { kind: 'task', action: filesRetainedAction, name, detail: truncateEventText(detail), ...inNamespace(task.namespace) },
+      ],
     },
   ]
 }
 
 /** Records whether the copy holds data. A change that is reported after its slot has left the node is an event. */
-export function checkedOps(view: View, task: Task, node: Node, { copy, isData }: Extract<FilesReport, { type: 'checked' }>) {
+export function checkedOps(view: StoreView, task: Task, node: Node, { copy, isData }: Extract<FilesReport, { type: 'checked' }>) {
   const own = ownCopy(view, task, copy)
   if (own === undefined) return []
   const ops = bindingsOn(view, node, own.source)
@@ -56,7 +58,7 @@ export function checkedOps(view: View, task: Task, node: Node, { copy, isData }:
 }
 
 /** The unchanged copy that a node no longer needs, with its bindings there. The node is drained, or the slot has left it. */
-export function releasedCopy(view: View, task: Task, node: Node, copy: string) {
+export function releasedCopy(view: StoreView, task: Task, node: Node, copy: string) {
   const own = ownCopy(view, task, copy)
   if (own === undefined) return undefined
   const names = bindingsOn(view, node, own.source)
@@ -69,11 +71,11 @@ export function releasedCopy(view: View, task: Task, node: Node, copy: string) {
   return isReleased ? { volume: own.source, names } : undefined
 }
 
-function ownCopy(view: View, task: Task, copy: string): SlotData | undefined {
+function ownCopy(view: StoreView, task: Task, copy: string): SlotData | undefined {
   return dataOfTask(view, task).find(({ name }) => namedSourceOf(name) === copyPathOf(copy))
 }
 
-function bindingsOn(view: View, node: Node, volume: string): readonly string[] {
+function bindingsOn(view: StoreView, node: Node, volume: string): readonly string[] {
   return Array.from(view.volumes(), ({ name }) => name).filter(
     (name) => isPath(name) && volumeOwnerOf(view, name)?.node === node.id && sourceOf(name) === volume,
   )

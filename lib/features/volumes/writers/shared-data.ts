@@ -10,7 +10,7 @@ import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.j
 import { isMeantToRun, isTerminal, type Task } from '../../../model/tasks/task.js'
 import { fillTemplates, withServiceValues } from '../../../model/tasks/task-templates.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
-import type { View } from '../../../protocol/store/view.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 
 export interface SharedData {
   readonly key: string
@@ -29,7 +29,7 @@ export interface SharedData {
 }
 
 /** Jobs are left out, because they write only briefly. */
-export function sharedData(view: View): readonly SharedData[] {
+export function sharedData(view: StoreView): readonly SharedData[] {
   const found = new Map<string, SharedData>()
   for (const service of view.services()) {
     if (service.spec.mode?.job !== undefined || !service.spec.task.mounts?.some(isWritable)) continue
@@ -46,7 +46,7 @@ export function sharedData(view: View): readonly SharedData[] {
 }
 
 /** A task in its restart delay counts too, because a second server often crashes on the first one's lock. */
-function writtenBy(view: View, service: Service, task: Task): readonly Omit<SharedData, 'writers'>[] {
+function writtenBy(view: StoreView, service: Service, task: Task): readonly Omit<SharedData, 'writers'>[] {
   const [{ node }, spec] = [task, view.spec(task.service, task.specVersion)]
   if (node === undefined || spec === undefined || !isMeantToRun(task) || isTerminal(task.observed)) return []
   const ids = { 'Node.ID': node, 'Task.ID': String(task.handle), 'Task.Name': String(task.handle) }

@@ -2,7 +2,7 @@
 
 import { formatMemory } from '../../../base/text/size-text.js'
 import { linesOfFates } from '../../../model/data/fate-lines.js'
-import { clipped } from '../../../model/event.js'
+import { truncateEventText } from '../../../model/event.js'
 import type { DrainedService, FieldChange } from '../../../model/tasks/service-plan.js'
 import { hiddenValue, isPrivateLabel, withoutValues } from '../../../model/tenants/hidden.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
@@ -51,7 +51,7 @@ function changeText({ path, type, from, to }: FieldChange): string {
   const isPrivate = /^task\.payload\b/.test(path) || isPrivateLabel(path.replace(/^.*?labels\./, ''))
   const values = [from, to]
     .filter((value) => value !== undefined)
-    .map((value) => clipped(JSON.stringify(isPrivate ? hiddenValue : withoutValues(value))))
+    .map((value) => truncateEventText(JSON.stringify(isPrivate ? hiddenValue : withoutValues(value))))
   const short = values.map((value) => value.replace(/(@sha256:\w{12})\w+/, '$1'))
   return `${{ added: '+', removed: '−', changed: '~' }[type]} ${path} ${short.join(' → ')}`.trimEnd()
 }
@@ -92,7 +92,7 @@ export function drainLines(plans: readonly DrainedService[]): PlanLine[] {
   const lines = plans.map(({ name, steps, isCut, leastRunning, unplaced, data = [] }): PlanLine => {
     const tasks = (count: number): string => `${isCut ? 'over ' : ''}${count} ${count === 1 ? 'task' : 'tasks'}`
     const moves = steps.filter(({ to }) => to !== undefined)
-    const targets = clipped([...new Set(moves.map(({ to }) => to))].join(', '))
+    const targets = truncateEventText([...new Set(moves.map(({ to }) => to))].join(', '))
     const isDown = moves.length > 0 && leastRunning === 0
     const parts = [
       moves.length > 0 && `moves ${tasks(moves.length)} to ${targets}`,

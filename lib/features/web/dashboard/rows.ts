@@ -1,7 +1,7 @@
 /** Turns the API's objects into the rows that the page shows. Pure. Variables and secrets are never copied. */
 
 import { commandText } from '../../../base/text/command-text.js'
-import { clipped } from '../../../model/event.js'
+import { truncateEventText } from '../../../model/event.js'
 import { abilitiesOf, driverOf, isContainer } from '../../../model/nodes/driver-abilities.js'
 import { describeScope } from '../../../model/problem.js'
 import { isFailing } from '../../../model/spec/health.js'
@@ -62,7 +62,7 @@ export function serviceRow(service: Service, wallMs: number): ServiceRow {
     mode: spec.autoscale ? 'autoscaled' : modeName(spec.mode).replace('replicated-', '').replace('-', ' '),
     policy: policyOf(service),
     targets: targetsOf(service),
-    runs: clipped(spec.task.image?.split('@')[0] ?? commandText(spec.task.command ?? [])),
+    runs: truncateEventText(spec.task.image?.split('@')[0] ?? commandText(spec.task.command ?? [])),
     labels: labelTexts(labels),
     version: service.specVersion,
     desired,
@@ -264,5 +264,5 @@ export function usageRow(usage: DashboardUsageRow): DashboardUsageRow {
 }
 
 function labelTexts(labels: Readonly<Record<string, string>> = {}): string[] {
-  return Object.entries(labels).map(([key, value]) => clipped(`${key}=${isPrivateLabel(key) ? hiddenValue : value}`))
+  return Object.entries(labels).map(([key, value]) => truncateEventText(`${key}=${isPrivateLabel(key) ? hiddenValue : value}`))
 }

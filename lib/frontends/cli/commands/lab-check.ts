@@ -3,14 +3,14 @@ import { resolve } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { commandText } from '../../../base/text/command-text.js'
-import { type Stage, type StageResult, seedsDefault, stages } from '../../../lab/grader/report.js'
+import { type GraderStage, type StageResult, seedsDefault, stages } from '../../../lab/grader/report.js'
 import { formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { stageLines } from '../print/grade-text.js'
 import type { CliSession, SessionFlags } from '../session.js'
 
 interface CheckFlags extends SessionFlags {
-  readonly stage?: Stage
+  readonly stage?: GraderStage
   readonly seed?: number
   readonly seeds?: number
   readonly trace?: boolean
@@ -47,12 +47,12 @@ function positive(text: string): number {
 }
 
 async function writeStarter({ deps, output }: CliSession, file: string): Promise<ExitCode> {
-  const { starter } = await import('../../../lab/grader/index.js')
+  const { starterSource } = await import('../../../lab/grader/index.js')
   const path = resolve(deps.cwd, file)
   const name = commandText([file])
   await writeFile(
     path,
-    starter.replace('THIS_FILE', () => name.replace(/[\n\r\u2028\u2029]/g, '?')),
+    starterSource.replace('THIS_FILE', () => name.replace(/[\n\r\u2028\u2029]/g, '?')),
     { flag: 'wx' },
   ).catch((error: NodeJS.ErrnoException) =>
     reject(

@@ -7,7 +7,7 @@ import { contentLine } from '../../../model/tenants/namespace.js'
 import type { ResourceDefaults, SettingsChange } from '../../../model/tenants/namespace-settings.js'
 import type { QuotaUse } from '../../../model/tenants/quota.js'
 import { settingGroups } from '../../../model/tenants/tenant.js'
-import { invalid } from '../../../model/validate.js'
+import { invalidSpecError } from '../../../model/validate.js'
 import type { Namespace, NamespaceDetail } from '../../../protocol/contract/namespaces.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -166,7 +166,7 @@ async function update(session: CliSession, name: string, flags: Flags): Promise<
     const own: readonly string[] = was[field as keyof typeof lists] ?? []
     const missing = removed.find((item) => !own.includes(item))
     if (missing !== undefined)
-      throw invalid(`--${flag}-rm`, `${name} has ${own.join(', ') || 'none'}, and not ${missing}`, missing)
+      throw invalidSpecError(`--${flag}-rm`, `${name} has ${own.join(', ') || 'none'}, and not ${missing}`, missing)
     const next = [...own.filter((item) => !removed.includes(item)), ...added]
     return added.length + removed.length === 0 ? [] : [[field, next] as const]
   })

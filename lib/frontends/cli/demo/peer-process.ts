@@ -3,7 +3,7 @@
 import { systemClock } from '../../../base/system.js'
 import { UdpSocket } from '../../../overlay/datagram/index.js'
 import { tcpTriage } from '../../../overlay/swim/index.js'
-import { everybody, LinkFaults, WsTransport } from '../../../overlay/transport/index.js'
+import { anyPeer, LinkFaults, WsTransport } from '../../../overlay/transport/index.js'
 import type { PeerOptions } from '../../../peer/options.js'
 import { createPeerOver } from '../../../peer/peer.js'
 import { runCli } from '../run.js'
@@ -18,7 +18,7 @@ const network = {
 }
 
 process.on('message', ({ links, names }: LinkCommand) => {
-  for (const name of names.length === 0 ? [everybody] : names) {
+  for (const name of names.length === 0 ? [anyPeer] : names) {
     if (links === 'silent') faults.set(name, 'silent')
     else faults.heal(name)
   }

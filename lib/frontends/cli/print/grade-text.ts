@@ -1,10 +1,10 @@
 import { commandText } from '../../../base/text/command-text.js'
-import type { Seeds, StageResult, StoryStep } from '../../../lab/grader/report.js'
+import type { SeedRange, StageResult, StoryStep } from '../../../lab/grader/report.js'
 import type { OutputLines } from './output.js'
 
 interface Context {
   readonly file: string
-  readonly seeds: Seeds
+  readonly seeds: SeedRange
   /** Later stages usually fail for the same mistake, so only the first failure gets its story. */
   readonly isFirstFailure: boolean
 }

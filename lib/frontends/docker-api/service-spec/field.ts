@@ -1,7 +1,7 @@
 /** One row of the table that translates between Docker's spec and skein's, and the parts from which rows are built. Pure. */
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { dayMs } from '../../../model/spec/spec-values.js'
-import { invalid } from '../../../model/validate.js'
+import { invalidSpecError } from '../../../model/validate.js'
 import type { DockerSpec } from './shape.js'
 
 /** What a row does with a value that skein cannot honour. Both name the row's field. */
@@ -88,7 +88,7 @@ export function fieldReporter(path: string, warnings: string[] = []): FieldRepor
   return {
     warn: (message) => void warnings.push(`${path}: ${message}`),
     reject(message) {
-      throw invalid(path, message, undefined)
+      throw invalidSpecError(path, message, undefined)
     },
   }
 }

@@ -4,7 +4,7 @@ import { describeMountSource } from '../../../model/data/storage-locations.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { promisesOf } from '../../../model/spec/spec-promises.js'
 import { routeKey } from '../../../model/traffic/http-route.js'
-import { invalid } from '../../../model/validate.js'
+import { invalidSpecError } from '../../../model/validate.js'
 import { isCopy, standsFor } from './preserve-mounts.js'
 
 /** The loader makes no routes of a rule with more matches. */
@@ -50,7 +50,7 @@ export function rejectStaleRoutes(was: ServiceSpec, now: ServiceSpec, stack: rea
     const label = changed.find((name) => routed === was || used.has(/^traefik\.http\.middlewares\.([^.]+)/.exec(name)?.[1] ?? ''))
     if (label === undefined) continue
     const message = `skein has made the routes of ${routed.name} from Traefik's labels, and they would not follow the change of ${label}; deploy the file with \`skein stack deploy\``
-    throw invalid('Labels', message, undefined)
+    throw invalidSpecError('Labels', message, undefined)
   }
 }
 
@@ -81,7 +81,8 @@ function routeLabelsOf({ labels, task }: ServiceSpec): ReadonlyMap<string, strin
 function isRoutedByLabels(spec: ServiceSpec): boolean {
   const keys = new Set(spec.routes?.map(routeKey))
   const bound = (matches: number): void => {
-    if (matches > matchesMax) throw invalid('Labels', `a rule of ${spec.name} has more than ${matchesMax} matches`, undefined)
+    if (matches > matchesMax)
+      throw invalidSpecError('Labels', `a rule of ${spec.name} has more than ${matchesMax} matches`, undefined)
   }
   const rules = keys.size === 0 ? [] : [...routeLabelsOf(spec)].filter(([name]) => name.endsWith('.rule'))
   return rules.some(([, rule]) => parseRule(rule, bound)?.some((route) => keys.has(routeKey(route))))

@@ -1,13 +1,13 @@
 import type { Scenario } from '../director.js'
-import { type Stage, stages } from '../report.js'
+import { type GraderStage, stages } from '../report.js'
 import { electionScenarios } from './election.js'
-import { mixed } from './mixed.js'
+import { withRestarts } from './mixed.js'
 import { persistenceScenarios } from './persistence.js'
 import { randomFaults } from './random-faults.js'
 import { replicationScenarios } from './replication.js'
 import { snapshotScenarios } from './snapshots.js'
 
-const scripted: Readonly<Record<Stage, readonly Scenario[]>> = {
+const scripted: Readonly<Record<GraderStage, readonly Scenario[]>> = {
   election: electionScenarios,
   replication: replicationScenarios,
   persistence: persistenceScenarios,
@@ -18,7 +18,7 @@ const ownRounds = 12
 const mixedRounds = 4
 
 /** The first seeds play the stage's own scenarios, the next those of earlier stages, and all others random faults. */
-export function scenarioOf(stage: Stage, seed: number): { readonly scenario: Scenario; readonly round: number } {
+export function scenarioOf(stage: GraderStage, seed: number): { readonly scenario: Scenario; readonly round: number } {
   let left = seed - 1
   for (const [scenarios, rounds] of [
     [scripted[stage], ownRounds],
@@ -31,7 +31,7 @@ export function scenarioOf(stage: Stage, seed: number): { readonly scenario: Sce
   return { scenario: randomFaults(stage), round: seed }
 }
 
-function earlierScenarios(stage: Stage): Scenario[] {
+function earlierScenarios(stage: GraderStage): Scenario[] {
   if (stage !== 'persistence' && stage !== 'snapshots') return []
-  return stages.slice(0, stages.indexOf(stage)).flatMap((earlier) => scripted[earlier].map((each) => mixed(each, stage)))
+  return stages.slice(0, stages.indexOf(stage)).flatMap((earlier) => scripted[earlier].map((each) => withRestarts(each, stage)))
 }

@@ -1,10 +1,10 @@
-import type { Director, Scenario } from '../director.js'
+import type { Scenario, ScenarioDirector } from '../director.js'
 
 /** More restarts would leave nothing of the scenario. */
 const restartsMax = 3
 
 /** A scenario of an earlier stage, in which servers also restart, or take snapshots and restart. */
-export function mixed(scenario: Scenario, stage: 'persistence' | 'snapshots'): Scenario {
+export function withRestarts(scenario: Scenario, stage: 'persistence' | 'snapshots'): Scenario {
   const hasSnapshots = stage === 'snapshots'
   return {
     ...scenario,
@@ -25,7 +25,7 @@ export function mixed(scenario: Scenario, stage: 'persistence' | 'snapshots'): S
 }
 
 /** Gives the servers something to take a snapshot of, and leaves them without a leader. */
-export function applySome(d: Director): void {
+export function applySome(d: ScenarioDirector): void {
   const { a } = d.cast
   d.install(a)
   d.commit(a, d.allBut(a), d.some(1, 3))

@@ -1,4 +1,4 @@
-import { addressedTo, type Director, type Scenario } from '../director.js'
+import { addressedTo, type Scenario, type ScenarioDirector } from '../director.js'
 import { rejectNewerCandidate } from './reactions.js'
 
 export const persistenceScenarios: readonly Scenario[] = [
@@ -99,7 +99,7 @@ export const persistenceScenarios: readonly Scenario[] = [
 ]
 
 /** The follower crashes after each reply, until it has acknowledged the latest command. */
-function replicateWithCrashes(d: Director, leader: number, follower: number): void {
+function replicateWithCrashes(d: ScenarioDirector, leader: number, follower: number): void {
   for (let attempt = 0; attempt < 12 && !d.has(follower, leader, d.sim.commands); attempt++) {
     const [request] = d.requests(leader, [follower])
     if (request === undefined) d.wake(leader)

@@ -1,14 +1,14 @@
 import { pick, randomBelow } from '../../../base/random.js'
-import type { CrashPoint, Message } from '../actions.js'
-import type { Director, Scenario } from '../director.js'
-import { type Stage, stages } from '../report.js'
+import type { CrashPoint, GraderMessage } from '../actions.js'
+import type { Scenario, ScenarioDirector } from '../director.js'
+import { type GraderStage, stages } from '../report.js'
 
 const movesPerRun = 30
 const crashPoints: readonly CrashPoint[] = ['reply', 'reply', 'call', 'store', 'apply']
 
 /** Whole moves, such as an election by a bare majority, reach deep states far sooner than single random deliveries do. */
-export function randomFaults(stage: Stage): Scenario {
-  const has = (from: Stage): boolean => stages.indexOf(stage) >= stages.indexOf(from)
+export function randomFaults(stage: GraderStage): Scenario {
+  const has = (from: GraderStage): boolean => stages.indexOf(stage) >= stages.indexOf(from)
   return {
     name: 'random faults',
     play(d) {
@@ -19,7 +19,7 @@ export function randomFaults(stage: Stage): Scenario {
       const someBut = (id: number): number[] => d.allBut(id).filter(() => d.chance(0.6))
       const heartbeat = (id: number): void => d.heartbeat(id, someBut(id))
       const crash = (): CrashPoint | undefined => (has('persistence') && d.chance(0.15) ? pick(random, crashPoints) : undefined)
-      const deliverSome = (messages: () => readonly Message[]): void => {
+      const deliverSome = (messages: () => readonly GraderMessage[]): void => {
         for (let left = 1 + randomBelow(random, 6); left > 0; left--) {
           const message = pick(random, messages())
           if (message !== undefined && d.chance(0.5)) d.exchange(message, crash())
@@ -30,7 +30,7 @@ export function randomFaults(stage: Stage): Scenario {
         const point = crash()
         d.perform({ kind, server, ...(point && { crash: point }) })
       }
-      const moves: (readonly [from: Stage, weight: number, move: (id: number) => unknown])[] = [
+      const moves: (readonly [from: GraderStage, weight: number, move: (id: number) => unknown])[] = [
         ['election', 2, (id) => d.elect(id, d.majorityWith(id))],
         ['election', 1, (id) => d.flow(id, someBut(id), { exchangesMax: 1 + randomBelow(random, 6) })],
         ['election', has('replication') ? 1 : 3, (id) => action('wake', id)],
@@ -51,7 +51,7 @@ export function randomFaults(stage: Stage): Scenario {
   }
 }
 
-function commitWith(d: Director, leader: number): void {
+function commitWith(d: ScenarioDirector, leader: number): void {
   if (!d.leads(leader)) d.elect(leader, d.allBut(leader))
   d.commit(leader, d.majorityWith(leader).slice(d.chance(0.2) ? 1 : 0))
 }

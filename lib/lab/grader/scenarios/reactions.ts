@@ -1,13 +1,13 @@
 /** Moves that show how a server reacts to a message. The scenarios of each RPC share them. */
-import type { Message } from '../actions.js'
-import { addressedTo, type Director } from '../director.js'
+import type { GraderMessage } from '../actions.js'
+import { addressedTo, type ScenarioDirector } from '../director.js'
 import { loyalTimeouts, momentMs } from '../reactions.js'
 
 /** This many moments outlast any election timeout. */
 export const momentsPerTimeout = 22
 
 /** The request arrives again and again, and the receiver's election timer must not run out. */
-export function keepDelivering(d: Director, request: Message | undefined): void {
+export function keepDelivering(d: ScenarioDirector, request: GraderMessage | undefined): void {
   if (request === undefined) return
   for (let done = 0; done < momentsPerTimeout; done++) {
     d.deliver(request)
@@ -16,7 +16,7 @@ export function keepDelivering(d: Director, request: Message | undefined): void 
 }
 
 /** `id` sends its next request to `ahead`, whose reply has a newer term. Then `id` has to show its own term. */
-export function learnFromReply(d: Director, id: number, ahead: number): void {
+export function learnFromReply(d: ScenarioDirector, id: number, ahead: number): void {
   const request = addressedTo(d.leads(id) ? d.wake(id) : d.campaign(id), [ahead]).at(-1)
   if (request === undefined) return
   d.exchange(request)
@@ -26,7 +26,7 @@ export function learnFromReply(d: Director, id: number, ahead: number): void {
 }
 
 /** `id` campaigns until its term is past that of `other`. Returns its last requests for votes. */
-export function campaignPast(d: Director, id: number, other: number): Message[] {
+export function campaignPast(d: ScenarioDirector, id: number, other: number): GraderMessage[] {
   const { checker } = d.sim
   let requests = d.campaign(id)
   for (let attempt = 0; attempt < 12 && checker.of(id).term <= checker.of(other).term; attempt++) requests = d.campaign(id)
@@ -34,7 +34,7 @@ export function campaignPast(d: Director, id: number, other: number): Message[] 
 }
 
 /** The voters have long lost their leader, when a candidate with a newer term and an older log asks them. */
-export function rejectNewerCandidate(d: Director): void {
+export function rejectNewerCandidate(d: ScenarioDirector): void {
   const { a, b, voters } = d.cast
   d.install(a)
   // A pre-vote would stop the candidate after the commit.

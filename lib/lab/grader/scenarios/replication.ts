@@ -1,6 +1,6 @@
 import { pick } from '../../../base/random.js'
-import type { Message } from '../actions.js'
-import { addressedTo, type Director, type Scenario } from '../director.js'
+import type { GraderMessage } from '../actions.js'
+import { addressedTo, type Scenario, type ScenarioDirector } from '../director.js'
 import { loyalTimeouts } from '../reactions.js'
 import { keepDelivering, rejectNewerCandidate } from './reactions.js'
 
@@ -197,7 +197,7 @@ export const replicationScenarios: readonly Scenario[] = [
 ]
 
 /** The old leader learns of the new one's term, but of none of its entries. Returns its requests for votes. */
-function deposeAndCampaign(d: Director, old: number, leader: number): Message[] {
+function deposeAndCampaign(d: ScenarioDirector, old: number, leader: number): GraderMessage[] {
   d.heartbeat(old, [leader])
   return d.campaign(old)
 }

@@ -1,5 +1,5 @@
-import type { Message } from '../actions.js'
-import { addressedTo, type Director, type Scenario } from '../director.js'
+import type { GraderMessage } from '../actions.js'
+import { addressedTo, type Scenario, type ScenarioDirector } from '../director.js'
 import { replyWaitMs } from '../reactions.js'
 import { applySome } from './mixed.js'
 import { campaignPast, keepDelivering, learnFromReply } from './reactions.js'
@@ -216,12 +216,12 @@ export const snapshotScenarios: readonly Scenario[] = [
   },
 ]
 
-function isSnapshotRequest({ rpc, replyTo }: Message): boolean {
+function isSnapshotRequest({ rpc, replyTo }: GraderMessage): boolean {
   return rpc.kind === 'installSnapshot' && replyTo === undefined
 }
 
 /** The leader commits without `b`, and takes a snapshot. */
-function leaveBehind(d: Director, commands: number): void {
+function leaveBehind(d: ScenarioDirector, commands: number): void {
   const { a, b, voters } = d.cast
   d.install(a)
   d.commit(a, voters, commands)

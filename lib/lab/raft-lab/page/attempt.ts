@@ -1,8 +1,8 @@
 import type { Challenge } from '../challenges.js'
 import { type ChallengeResult, evaluateChallenge, findFoul } from '../check-link.js'
-import { formatLink, type Link, parseLink } from '../link.js'
+import { formatLink, type LabLink, parseLink } from '../link.js'
 
-export interface Attempt {
+export interface ChallengeAttempt {
   readonly state: 'open' | 'solved' | 'foul'
   readonly text: string
 }
@@ -11,7 +11,7 @@ export interface Attempt {
 let last: { readonly run: string; readonly result: ChallengeResult } | undefined
 
 /** How a challenge stands at the link's moment. The checker is the one behind `skein lab check`. */
-export function attemptOf(link: Link, challenge: Challenge): Attempt {
+export function attemptOf(link: LabLink, challenge: Challenge): ChallengeAttempt {
   const foul = findFoul(link, parseLink(challenge.link), challenge)
   if (foul !== undefined) return { state: 'foul', text: `${foul} Step back and fork, or start again.` }
   const run = formatLink({ ...link, atMs: 0 })

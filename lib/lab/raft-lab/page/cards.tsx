@@ -2,10 +2,10 @@ import { actionLabels } from '../action-labels.js'
 import { goalText } from '../check-link.js'
 import { scriptVerbs } from '../link.js'
 import { ContrastButton } from './controls.js'
-import type { Props } from './player.js'
+import type { PlayerProps } from './player.js'
 import { Button } from './widgets.js'
 
-export function LessonCard({ player }: Props) {
+export function LessonCard({ player }: PlayerProps) {
   const { lesson, telling, quiz } = player
   if (lesson === undefined) return null
   return (
@@ -28,7 +28,7 @@ export function LessonCard({ player }: Props) {
   )
 }
 
-export function ChallengeCard({ player }: Props) {
+export function ChallengeCard({ player }: PlayerProps) {
   const { challenge, attempt } = player
   if (challenge === undefined || attempt === undefined) return null
   const forbidden = scriptVerbs.filter((verb) => !challenge.verbs.includes(verb))

@@ -1,15 +1,15 @@
 import { actionLabels } from '../action-labels.js'
-import { type ScriptVerb, seconds, stepMs } from '../link.js'
+import { formatLabSeconds, type ScriptVerb, stepMs } from '../link.js'
 import { reasonOf } from '../moments.js'
-import { mainRules, ruleNames, rules, switched } from '../rules.js'
+import { mainRules, raftRules, ruleNames, toggleRule } from '../rules.js'
 import { brokenText } from '../safety.js'
-import type { Props } from './player.js'
+import type { PlayerProps } from './player.js'
 import { Button, Choice, Switch } from './widgets.js'
 
 const sizeOptions = [3, 4, 5, 6, 7, 8, 9].map((count) => [count, `${count} servers`] as const)
 const speedOptions = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 4].map((speed) => [speed, `${speed}× speed`] as const)
 
-export function Header({ player }: Props) {
+export function Header({ player }: PlayerProps) {
   const { servers, seed } = player.timeline.link
   return (
     <header class="row">
@@ -31,7 +31,7 @@ export function Header({ player }: Props) {
   )
 }
 
-export function LessonChoice({ player }: Props) {
+export function LessonChoice({ player }: PlayerProps) {
   const lessons = player.course.lessons.map(({ id, title }) => [id, /^\d+$/.test(id) ? `${id}. ${title}` : title] as const)
   return (
     <Choice
@@ -43,7 +43,7 @@ export function LessonChoice({ player }: Props) {
   )
 }
 
-export function ContrastButton({ player }: Props) {
+export function ContrastButton({ player }: PlayerProps) {
   const { otherTelling, lesson } = player
   if (otherTelling === undefined) return null
   return (
@@ -53,11 +53,11 @@ export function ContrastButton({ player }: Props) {
   )
 }
 
-export function RuleSwitches({ player }: Props) {
+export function RuleSwitches({ player }: PlayerProps) {
   const { off, preVote, checkQuorum } = player.timeline.link
   const isFixed = player.challenge !== undefined
   const displayed = ruleNames.filter(
-    (rule) => mainRules.includes(rule) || off.includes(rule) || rules[rule].title === player.lesson?.rule,
+    (rule) => mainRules.includes(rule) || off.includes(rule) || raftRules[rule].title === player.lesson?.rule,
   )
   return (
     <section class="row rules" aria-label="Rules">
@@ -66,10 +66,10 @@ export function RuleSwitches({ player }: Props) {
           key={rule}
           isOn={!off.includes(rule)}
           isFixed={isFixed}
-          title={`When off: ${rules[rule].without}`}
-          onUse={() => player.configure({ off: switched(off, rule, off.includes(rule) ? 'on' : 'off') })}
+          title={`When off: ${raftRules[rule].without}`}
+          onUse={() => player.configure({ off: toggleRule(off, rule, off.includes(rule) ? 'on' : 'off') })}
         >
-          <span class={off.includes(rule) ? 'off' : ''}>{rules[rule].title}</span>
+          <span class={off.includes(rule) ? 'off' : ''}>{raftRules[rule].title}</span>
         </Switch>
       ))}
       <span class="grow" />
@@ -83,7 +83,7 @@ export function RuleSwitches({ player }: Props) {
   )
 }
 
-export function TimeControls({ player }: Props) {
+export function TimeControls({ player }: PlayerProps) {
   const { atMs, script } = player.timeline.link
   return (
     <section class="panel row time" aria-label="Time controls">
@@ -97,7 +97,7 @@ export function TimeControls({ player }: Props) {
         class="grow"
         type="range"
         aria-label="Time"
-        aria-valuetext={seconds(atMs)}
+        aria-valuetext={formatLabSeconds(atMs)}
         list="actions"
         max={player.horizonMs}
         step={stepMs}
@@ -110,7 +110,7 @@ export function TimeControls({ player }: Props) {
           <option key={time} value={time} />
         ))}
       </datalist>
-      <span role="timer">{seconds(atMs)}</span>
+      <span role="timer">{formatLabSeconds(atMs)}</span>
       <Choice
         label="Speed"
         value={player.speed}
@@ -124,7 +124,7 @@ export function TimeControls({ player }: Props) {
   )
 }
 
-export function ClusterControls({ player }: Props) {
+export function ClusterControls({ player }: PlayerProps) {
   const { leader, areTimersHeld, violations } = player.timeline.cluster
   const [violation] = violations
   const status = leader === undefined ? 'No leader' : `S${leader.id} leads term ${leader.node.raft.term}`
@@ -150,7 +150,7 @@ export function ClusterControls({ player }: Props) {
   )
 }
 
-export function ServerControls({ player }: Props) {
+export function ServerControls({ player }: PlayerProps) {
   const { servers, network } = player.timeline.cluster
   const { id, power, diskSpeed } = player.server
   const { role, term, commit, applied, conf } = player.server.view()

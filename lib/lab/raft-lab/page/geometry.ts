@@ -13,15 +13,15 @@ export function distance(a: Point, b: Point): number {
 }
 
 /** The point `ahead` units from `from` towards `to`, and `aside` units to the right. */
-export function along(from: Point, to: Point, ahead: number, aside = 0): Point {
+export function pointAlong(from: Point, to: Point, ahead: number, aside = 0): Point {
   const length = distance(from, to) || 1
   const [x, y] = [(to.x - from.x) / length, (to.y - from.y) / length]
   return { x: from.x + x * ahead - y * aside, y: from.y + y * ahead + x * aside }
 }
 
 /** Whether the segments ab and cd intersect. */
-export function crosses(a: Point, b: Point, c: Point, d: Point): boolean {
-  return side(a, b, c) * side(a, b, d) < 0 && side(c, d, a) * side(c, d, b) < 0
+export function segmentsIntersect(a: Point, b: Point, c: Point, d: Point): boolean {
+  return sideOfLine(a, b, c) * sideOfLine(a, b, d) < 0 && sideOfLine(c, d, a) * sideOfLine(c, d, b) < 0
 }
 
 export function pathThrough(...points: Point[]): string {
@@ -29,6 +29,6 @@ export function pathThrough(...points: Point[]): string {
 }
 
 /** Positive on one side of the line through a and b, and negative on the other. */
-export function side(a: Point, b: Point, point: Point): number {
+export function sideOfLine(a: Point, b: Point, point: Point): number {
   return (b.x - a.x) * (point.y - a.y) - (b.y - a.y) * (point.x - a.x)
 }

@@ -1,12 +1,12 @@
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import type { Link } from '../link.js'
-import type { Server } from '../server.js'
-import type { Props } from './player.js'
+import type { LabLink } from '../link.js'
+import type { LabServer } from '../server.js'
+import type { PlayerProps } from './player.js'
 import { termColour } from './widgets.js'
 
 const columns = { working: [8, 40], presenting: [4, 5] } as const
 
-export function Logs({ player }: Props) {
+export function Logs({ player }: PlayerProps) {
   const { cluster, link } = player.timeline
   const [columnsMin, columnsMax] = columns[link.isPresenting ? 'presenting' : 'working']
   const servers = [...cluster.servers.values()]
@@ -55,7 +55,7 @@ export function Logs({ player }: Props) {
   )
 }
 
-function cellsOf(server: Server, indexes: readonly number[], { isPresenting: isShort }: Link) {
+function cellsOf(server: LabServer, indexes: readonly number[], { isPresenting: isShort }: LabLink) {
   const { log, commit } = server.view()
   const compacted = server.node.raft.log.firstIndex() - 1
   const firstUnwritten = log.length - server.node.raft.log.unstable.length + 1

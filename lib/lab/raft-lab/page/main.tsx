@@ -9,11 +9,11 @@ import { ClusterControls, Header, RuleSwitches, ServerControls, TimeControls } f
 import { Logs } from './logs.js'
 import { Messages, OpenedMessage } from './messages.js'
 import { Departures, Lamps, Notes, Requests } from './panels.js'
-import { Player, type Props } from './player.js'
+import { Player, type PlayerProps } from './player.js'
 import { Presenting } from './presenting.js'
 import { Ring } from './ring.js'
 
-function Lab({ player }: Props) {
+function Lab({ player }: PlayerProps) {
   return (
     <>
       <Header player={player} />

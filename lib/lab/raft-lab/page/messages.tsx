@@ -1,9 +1,9 @@
 import type { Message, MessageType } from '../../../raft/core/index.js'
-import { departures } from '../departures.js'
-import { seconds } from '../link.js'
-import type { Flight } from '../network.js'
+import { formatLabSeconds } from '../link.js'
+import type { InFlightMessage } from '../network.js'
 import { cellOf } from '../server.js'
-import type { Player, Props } from './player.js'
+import { thesisDeviations } from '../thesis-deviations.js'
+import type { Player, PlayerProps } from './player.js'
 import { Button } from './widgets.js'
 
 /** A server that resumes after a long pause answers hundreds of messages at once. */
@@ -30,7 +30,7 @@ const kinds: Partial<Record<MessageType, Kind>> = {
     'Append reply',
     (m) => (m.reject ? `Entry ${m.index} does not match; try ${m.rejectHint}.` : `The log matches up to entry ${m.index}.`),
   ],
-  MsgHeartbeat: ['', 'Heartbeat', (m) => `Resets the election timer. Commit index ${m.commit}. ${departures.heartbeats}`],
+  MsgHeartbeat: ['', 'Heartbeat', (m) => `Resets the election timer. Commit index ${m.commit}. ${thesisDeviations.heartbeats}`],
   MsgHeartbeatResp: ['', 'Heartbeat reply', () => 'The sender still follows this leader.'],
   MsgSnap: ['S', 'InstallSnapshot', (m) => `The state up to entry ${m.snapshot?.index} of term ${m.snapshot?.term}.`],
   MsgTimeoutNow: ['T', 'TimeoutNow', () => 'The leader asks its successor to campaign at once.'],
@@ -43,11 +43,11 @@ export function signOf(message: Message): string {
   return message.reject ? '✕' : (kinds[message.type]?.[0] ?? '')
 }
 
-export function flightsOf(player: Player): Flight[] {
+export function flightsOf(player: Player): InFlightMessage[] {
   return [...player.timeline.cluster.network.flights.values()].slice(0, flightsShown)
 }
 
-export function Messages({ player }: Props) {
+export function Messages({ player }: PlayerProps) {
   return (
     <section class="panel messages">
       <h2>Messages under way</h2>
@@ -72,7 +72,7 @@ export function Messages({ player }: Props) {
   )
 }
 
-export function OpenedMessage({ player }: Props) {
+export function OpenedMessage({ player }: PlayerProps) {
   const flight = player.timeline.cluster.network.flights.get(player.messageId ?? 0)
   if (flight === undefined) return null
   const { id, message, dueMs } = flight
@@ -83,7 +83,7 @@ export function OpenedMessage({ player }: Props) {
         {message.term > 0 && `, term ${message.term}`}
       </strong>
       <p>
-        {kinds[message.type]?.[2](message)} Due at {seconds(dueMs)}.
+        {kinds[message.type]?.[2](message)} Due at {formatLabSeconds(dueMs)}.
       </p>
       <div class="row">
         <Button onUse={() => player.perform('drop', id)}>Drop</Button>

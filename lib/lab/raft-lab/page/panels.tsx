@@ -1,18 +1,18 @@
-import { type Departure, departures, skeinsWay } from '../departures.js'
-import { seconds } from '../link.js'
-import { type Property, properties } from '../safety.js'
-import type { Props } from './player.js'
+import { formatLabSeconds } from '../link.js'
+import { type SafetyProperty, safetyProperties } from '../safety.js'
+import { skeinsWay, type ThesisDeviation, thesisDeviations } from '../thesis-deviations.js'
+import type { PlayerProps } from './player.js'
 
 /** Older annotations come back into view when the user goes back in time. */
 const notesShown = 80
 const requestsShown = { presenting: 3, working: 8 }
 
-export function Lamps({ player }: Props) {
+export function Lamps({ player }: PlayerProps) {
   const { broken } = player.timeline.cluster.safety
   return (
     <ul class="panel lamps" aria-label="Safety properties" aria-live="polite">
-      {Object.entries(properties).map(([name, meaning]) => {
-        const how = broken.get(name as Property)
+      {Object.entries(safetyProperties).map(([name, meaning]) => {
+        const how = broken.get(name as SafetyProperty)
         return (
           <li key={name} class={how ? 'bad' : ''} title={how ?? meaning}>
             <span class="lamp" role="img" aria-label={how ? 'broken' : 'holds'}>
@@ -29,7 +29,7 @@ export function Lamps({ player }: Props) {
   )
 }
 
-export function Notes({ player }: Props) {
+export function Notes({ player }: PlayerProps) {
   const { annotations } = player.timeline.cluster
   const newestFirst = annotations.slice(-notesShown).reverse()
   return (
@@ -41,10 +41,10 @@ export function Notes({ player }: Props) {
       <ol class="scroll" aria-live={player.isPlaying ? 'off' : 'polite'}>
         {newestFirst.map(({ atMs, text, section, breach, departure }, age) => (
           <li key={annotations.length - age} class={atMs === newestFirst[0]!.atMs ? 'latest' : ''}>
-            <small>{seconds(atMs)}</small>
+            <small>{formatLabSeconds(atMs)}</small>
             <span class={breach ? 'breach' : section ? '' : 'action'}>{text}</span>
             {section && <cite>{section}</cite>}
-            {departure && <small class="departure">skein differs here. {departures[departure]}</small>}
+            {departure && <small class="departure">skein differs here. {thesisDeviations[departure]}</small>}
           </li>
         ))}
       </ol>
@@ -52,7 +52,7 @@ export function Notes({ player }: Props) {
   )
 }
 
-export function Requests({ player }: Props) {
+export function Requests({ player }: PlayerProps) {
   const { cluster, link } = player.timeline
   const { requests } = cluster.client
   const capacity = requestsShown[link.isPresenting ? 'presenting' : 'working']
@@ -81,9 +81,9 @@ export function Departures() {
     <details class="panel departures">
       <summary>Where skein departs from the thesis</summary>
       <ul>
-        {Object.entries(departures).map(([name, text]) => (
+        {Object.entries(thesisDeviations).map(([name, text]) => (
           <li key={name}>
-            {skeinsWay[name as Departure]} <span class="muted">{text}</span>
+            {skeinsWay[name as ThesisDeviation]} <span class="muted">{text}</span>
           </li>
         ))}
       </ul>

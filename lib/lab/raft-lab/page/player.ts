@@ -1,13 +1,13 @@
 import type { Challenge } from '../challenges.js'
 import { type Course, resolveLink } from '../course.js'
-import type { Lesson, Telling } from '../lessons.js'
-import { actionsMax, formatLink, type Link, parseLink, runMaxMs, type ScriptVerb, type Settings, stepMs } from '../link.js'
-import { latestMoment, type Moment, tellingOf } from '../moments.js'
-import type { Server } from '../server.js'
+import type { Lesson, LessonRun } from '../lessons.js'
+import { actionsMax, formatLink, type LabLink, type LabSettings, parseLink, runMaxMs, type ScriptVerb, stepMs } from '../link.js'
+import { type KeyMoment, latestMoment, tellingOf } from '../moments.js'
+import type { LabServer } from '../server.js'
 import { Timeline } from '../timeline.js'
-import { type Attempt, attemptOf } from './attempt.js'
+import { attemptOf, type ChallengeAttempt } from './attempt.js'
 
-export interface Props {
+export interface PlayerProps {
   readonly player: Player
 }
 
@@ -46,7 +46,7 @@ export class Player {
     return this.course.lessons.find(({ id }) => id === this.timeline.link.lesson)
   }
 
-  get telling(): Telling | undefined {
+  get telling(): LessonRun | undefined {
     return this.lesson && tellingOf(this.lesson, this.timeline.link)
   }
 
@@ -58,7 +58,7 @@ export class Player {
       : [lesson.question, lesson.answer].filter(Boolean)
   }
 
-  get otherTelling(): Telling | undefined {
+  get otherTelling(): LessonRun | undefined {
     const { lesson } = this
     return lesson?.contrast && (this.telling === lesson.contrast ? lesson : lesson.contrast)
   }
@@ -67,12 +67,12 @@ export class Player {
     return this.course.challenges.find(({ id }) => id === this.timeline.link.challenge)
   }
 
-  get attempt(): Attempt | undefined {
+  get attempt(): ChallengeAttempt | undefined {
     return this.challenge && attemptOf(this.timeline.link, this.challenge)
   }
 
   /** The latest key moment. What happens before a lesson's start is not one. */
-  get moment(): Moment | undefined {
+  get moment(): KeyMoment | undefined {
     const moment = latestMoment(this.timeline.cluster, this.telling)
     return moment !== undefined && moment.atMs > this.#startMs ? moment : undefined
   }
@@ -91,7 +91,7 @@ export class Player {
     return start === undefined ? 0 : parseLink(start.link).atMs
   }
 
-  get server(): Server {
+  get server(): LabServer {
     const { servers } = this.timeline.cluster
     return servers.get(this.#serverId) ?? [...servers.values()][0]!
   }
@@ -128,7 +128,7 @@ export class Player {
   }
 
   /** Replays the script with other rules. If the lesson has a run of its own for those rules, plays that run. */
-  configure(change: Partial<Settings>): void {
+  configure(change: Partial<LabSettings>): void {
     const link = { ...this.timeline.link, ...change, atMs: this.#startMs }
     const other = this.telling && this.otherTelling && parseLink(this.otherTelling.link)
     if (other && formatLink({ ...link, script: other.script, isPresenting: false }) === formatLink(other)) this.contrast()
@@ -136,7 +136,7 @@ export class Player {
   }
 
   /** Starts an empty run with another size or seed. */
-  renew(change: Partial<Settings>): void {
+  renew(change: Partial<LabSettings>): void {
     this.#open({ ...this.timeline.link, ...change, script: [], lesson: '', challenge: '', atMs: 0 })
   }
 
@@ -270,7 +270,7 @@ export class Player {
     history.replaceState(null, '', formatLink(this.timeline.link))
   }
 
-  #open(link: Link): void {
+  #open(link: LabLink): void {
     history.pushState(null, '', formatLink(link))
     this.load()
   }

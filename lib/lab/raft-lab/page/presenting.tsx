@@ -1,11 +1,11 @@
-import { seconds } from '../link.js'
+import { formatLabSeconds } from '../link.js'
 import { departureSince } from '../moments.js'
-import { rules } from '../rules.js'
+import { raftRules } from '../rules.js'
 import { brokenText } from '../safety.js'
 import { ContrastButton, LessonChoice } from './controls.js'
 import { Logs } from './logs.js'
 import { Lamps, Requests } from './panels.js'
-import type { Player, Props } from './player.js'
+import type { Player, PlayerProps } from './player.js'
 import { Button } from './widgets.js'
 
 interface Slide {
@@ -16,11 +16,11 @@ interface Slide {
 }
 
 /** One screen for a projector. */
-export function Presenting({ player }: Props) {
+export function Presenting({ player }: PlayerProps) {
   const { link, cluster } = player.timeline
   const { lead = '', text, cause = '', isBad } = slideOf(player)
   const departure = player.epilogue === 0 ? departureSince(cluster.annotations, player.previousMomentMs) : undefined
-  const off = link.off.map((rule) => rules[rule].title)
+  const off = link.off.map((rule) => raftRules[rule].title)
   if (off.length === 0 && player.telling?.hasRule === false) off.push(player.lesson!.rule!)
   return (
     <div class="presenting">
@@ -45,7 +45,7 @@ export function Presenting({ player }: Props) {
       <main>
         <section class="panel stage" aria-label="Cluster">
           <div id="ring" />
-          <span role="timer">{seconds(link.atMs)}</span>
+          <span role="timer">{formatLabSeconds(link.atMs)}</span>
           {off.length > 0 && <strong class="off">Off: {off.length > 1 ? `${off.length} rules` : off[0]}</strong>}
         </section>
         <Logs player={player} />

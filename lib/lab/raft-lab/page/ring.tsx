@@ -1,9 +1,9 @@
 import { useRef, useState } from 'preact/hooks'
-import { type Flight, progressOf } from '../network.js'
-import type { Server } from '../server.js'
-import { along, crosses, distance, onCircle, type Point, pathThrough, side } from './geometry.js'
+import { type InFlightMessage, progressOf } from '../network.js'
+import type { LabServer } from '../server.js'
+import { distance, onCircle, type Point, pathThrough, pointAlong, segmentsIntersect, sideOfLine } from './geometry.js'
 import { flightsOf, signOf } from './messages.js'
-import type { Player, Props } from './player.js'
+import type { Player, PlayerProps } from './player.js'
 import { termColour } from './widgets.js'
 
 const ringRadius = 165
@@ -14,11 +14,11 @@ const hexagon = `${pathThrough(...[0, 1, 2, 3, 4, 5].map((corner) => onCircle(co
 
 interface Place extends Point {
   readonly id: number
-  readonly server: Server
+  readonly server: LabServer
 }
 
 /** The picture of the cluster. Everything that a pointer can do here also has a button elsewhere. */
-export function Ring({ player }: Props) {
+export function Ring({ player }: PlayerProps) {
   const servers = [...player.timeline.cluster.servers.values()]
   const locations = servers.map((server, at) => ({ id: server.id, server, ...onCircle(at / servers.length, ringRadius) }))
   const dragStart = useRef<Point | undefined>(undefined)
@@ -59,17 +59,21 @@ export function Ring({ player }: Props) {
 }
 
 /** A line that is cut one way has an arrow in the direction that still works. */
-function Line({ player, a, b }: Props & { a: Place; b: Place }) {
+function Line({ player, a, b }: PlayerProps & { a: Place; b: Place }) {
   const { network } = player.timeline.cluster
   const [isOut, isIn] = [!network.isBlocked(a.id, b.id), !network.isBlocked(b.id, a.id)]
   if (isOut === isIn) return <path class={isOut ? 'line' : 'line cut'} d={pathThrough(a, b)} />
   const [from, to] = isOut ? [a, b] : [b, a]
   const middle = distance(a, b) / 2
-  const arrow = pathThrough(along(from, to, middle - 9, 6), along(from, to, middle), along(from, to, middle - 9, -6))
+  const arrow = pathThrough(
+    pointAlong(from, to, middle - 9, 6),
+    pointAlong(from, to, middle),
+    pointAlong(from, to, middle - 9, -6),
+  )
   return <path class="line one-way" d={pathThrough(a, b) + arrow} />
 }
 
-function ServerMark({ player, place: { x, y, id, server } }: Props & { place: Place }) {
+function ServerMark({ player, place: { x, y, id, server } }: PlayerProps & { place: Place }) {
   const { role, term, vote, conf } = server.view()
   const { electionElapsed, randomizedElectionTimeout, promotable, tracker } = server.node.raft
   const hasTimer = promotable && role !== 'leader' && server.power !== 'crashed' && !player.timeline.cluster.areTimersHeld
@@ -123,17 +127,17 @@ function ServerMark({ player, place: { x, y, id, server } }: Props & { place: Pl
   )
 }
 
-function Disc({ player, flight, places }: Props & { flight: Flight; places: readonly Place[] }) {
+function Disc({ player, flight, places }: PlayerProps & { flight: InFlightMessage; places: readonly Place[] }) {
   const { id, message } = flight
   const [from, to] = [message.from, message.to].map((end) => places.find((location) => location.id === end))
   if (from === undefined || to === undefined) return null
   const progress = player.motionMs === undefined ? 0.4 : progressOf(flight, player.motionMs)
   const margin = serverRadius * scaleOf(player)
-  const { x, y } = along(from, to, margin + progress * (distance(from, to) - 2 * margin), 6 * scaleOf(player))
+  const { x, y } = pointAlong(from, to, margin + progress * (distance(from, to) - 2 * margin), 6 * scaleOf(player))
   const sign = signOf(message)
   const radius = sign === '' ? 5 : 9
   const tip = (ahead: number, aside: number) =>
-    along({ x: 0, y: 0 }, { x: to.x - from.x, y: to.y - from.y }, radius + ahead, aside)
+    pointAlong({ x: 0, y: 0 }, { x: to.x - from.x, y: to.y - from.y }, radius + ahead, aside)
   const isDoomed = player.timeline.cluster.network.isBlocked(from.id, to.id)
   return (
     <g
@@ -161,9 +165,9 @@ function applyDrag(player: Player, locations: readonly Place[], start: Point, en
     player.perform(network.isBlocked(from, to) ? 'mend' : 'block', from, to)
   else if (from !== undefined) player.selectServer(from)
   else if (distance(start, end) >= dragMin) {
-    const crossed = pairsOf(locations).filter(([a, b]) => crosses(a, b, start, end))
+    const crossed = pairsOf(locations).filter(([a, b]) => segmentsIntersect(a, b, start, end))
     const areAllCut = crossed.every(([a, b]) => network.isBlocked(a.id, b.id) && network.isBlocked(b.id, a.id))
-    const group = locations.filter((location) => side(start, end, location) > 0).map(({ id }) => id)
+    const group = locations.filter((location) => sideOfLine(start, end, location) > 0).map(({ id }) => id)
     // A stroke through the whole ring is one partition, and so counts as one action in a challenge.
     if (!areAllCut && crossed.length === group.length * (locations.length - group.length)) player.perform('split', ...group)
     else for (const [a, b] of crossed) player.perform(areAllCut ? 'mend' : 'cut', a.id, b.id)
@@ -185,7 +189,7 @@ function pairsOf(locations: readonly Place[]): (readonly [Place, Place])[] {
   return locations.flatMap((a, at) => locations.slice(at + 1).map((b) => [a, b] as const))
 }
 
-function stateOf(server: Server): string {
+function stateOf(server: LabServer): string {
   return server.power === 'up' ? server.view().role : server.power
 }
 

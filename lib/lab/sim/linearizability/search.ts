@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.js'
 import type { Operation, Value } from './history.js'
 
 /** The furthest point of a search: a legal partial order, the key's value after it, and the operations that did not fit. */
-export interface Deepest {
+export interface DeepestSearchPoint {
   readonly order: readonly Operation[]
   readonly holds: Value
   /** Operations of known outcome that could come next by their times, and do not fit. */
@@ -11,7 +11,7 @@ export interface Deepest {
 
 export type SearchResult =
   | { readonly outcome: 'linearizable'; readonly states: number; readonly order: readonly Operation[] }
-  | { readonly outcome: 'violated'; readonly states: number; readonly deepest: Deepest }
+  | { readonly outcome: 'violated'; readonly states: number; readonly deepest: DeepestSearchPoint }
   /** The bound was reached: neither an order nor its impossibility was found. */
   | { readonly outcome: 'undecided'; readonly states: number }
 
@@ -206,7 +206,7 @@ class Search {
     }
   }
 
-  #describe(config: Config): Deepest {
+  #describe(config: Config): DeepestSearchPoint {
     return {
       order: orderOf(config),
       holds: this.#values[config.holds] as Value,

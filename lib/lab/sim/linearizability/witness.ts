@@ -1,11 +1,15 @@
 import type { Operation, Value } from './history.js'
-import type { Deepest } from './search.js'
+import type { DeepestSearchPoint } from './search.js'
 
 /** Number of placed operations to print. Earlier operations are only counted. */
 const tailMax = 12
 
 /** Explains why no order of these operations is legal. */
-export function describeViolation(key: string, history: readonly Operation[], { order, holds, stuck }: Deepest): string {
+export function describeViolation(
+  key: string,
+  history: readonly Operation[],
+  { order, holds, stuck }: DeepestSearchPoint,
+): string {
   const earlier = Math.max(0, order.length - tailMax)
   return [
     `key ${JSON.stringify(key)}: no legal order of these ${history.length} operations exists; the longest found places ${order.length}.`,

@@ -2,7 +2,7 @@
 
 import { dataOf } from '../../data/volume.js'
 import { hasOwnAddress, isReachable } from '../../traffic/port.js'
-import { invalid } from '../../validate.js'
+import { invalidSpecError } from '../../validate.js'
 import { type Autoscale, type AutoscaleMetric, hasOnlyJobs, hasTarget, needsProxy } from '../autoscale.js'
 import { modeName } from '../mode.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../service.js'
@@ -13,16 +13,21 @@ export function checkAutoscale({ autoscale, mode, availability }: ServiceSpec, r
   const { min, max, cpu, memory, metric } = autoscale
   const { reserve } = resolved.task
   if (modeName(mode) !== 'replicated')
-    throw invalid('autoscale', `a ${modeName(mode)} service has no replicas to choose; use it on a replicated service`, undefined)
-  if (min > max) throw invalid('autoscale.min', `is ${min}, above autoscale.max, which is ${max}; lower min, or raise max`, min)
+    throw invalidSpecError(
+      'autoscale',
+      `a ${modeName(mode)} service has no replicas to choose; use it on a replicated service`,
+      undefined,
+    )
+  if (min > max)
+    throw invalidSpecError('autoscale.min', `is ${min}, above autoscale.max, which is ${max}; lower min, or raise max`, min)
   if (cpu !== undefined && reserve.cpuNanos === 0)
-    throw invalid(
+    throw invalidSpecError(
       'autoscale.cpu',
       'is a percentage of the CPU reservation, and there is none; set task.resources.reserve.cpus (--reserve-cpu)',
       cpu,
     )
   if (memory !== undefined && reserve.memoryBytes === 0)
-    throw invalid(
+    throw invalidSpecError(
       'autoscale.memory',
       'is a percentage of the memory reservation, and there is none; set task.resources.reserve.memoryBytes (--reserve-memory)',
       memory,
@@ -30,7 +35,7 @@ export function checkAutoscale({ autoscale, mode, availability }: ServiceSpec, r
   if (needsProxy(autoscale) && !hasOnlyJobs(autoscale, resolved.ports)) rejectUnproxied(autoscale, resolved)
   if (max > 1) rejectSharedData(resolved)
   if (min > 0 && max > min && !hasTarget(autoscale))
-    throw invalid('autoscale', 'has no target; add cpu, memory, requestsPerSecond (--rps), queue or metric', undefined)
+    throw invalidSpecError('autoscale', 'has no target; add cpu, memory, requestsPerSecond (--rps), queue or metric', undefined)
   if (metric !== undefined) rejectUnreadable(metric, resolved)
   rejectBudget(autoscale, availability?.minRunning ?? 0)
 }
@@ -44,12 +49,16 @@ function rejectUnproxied(autoscale: Autoscale, { ports = [], task }: ResolvedSer
   const isCalled = hasName && (requestsPerSecond !== undefined || !hasTarget(autoscale))
   if (ports.length === 0 && !isCalled) {
     const byName = hasName ? '. If other containers call it by name, set requestsPerSecond' : ''
-    throw invalid(path, `${lack}: it has no route and no port; add one${min === 0 ? ', or raise min' : ''}${byName}`, got)
+    throw invalidSpecError(
+      path,
+      `${lack}: it has no route and no port; add one${min === 0 ? ', or raise min' : ''}${byName}`,
+      got,
+    )
   }
   const direct = ports.find(({ mode, published }) => mode === 'host' && published !== undefined)
   if (direct === undefined) return
   const hint = 'publish it in ingress mode, and let a process listen on $PORT'
-  throw invalid(path, `${lack}: clients reach port ${direct.published} in host mode, without the proxy; ${hint}`, got)
+  throw invalidSpecError(path, `${lack}: clients reach port ${direct.published} in host mode, without the proxy; ${hint}`, got)
 }
 
 function rejectSharedData(resolved: ResolvedServiceSpec): void {
@@ -57,24 +66,28 @@ function rejectSharedData(resolved: ResolvedServiceSpec): void {
   const shared = dataOf(resolved, 'new', 1).find(({ source, isWritten }) => isWritten && ofSecond.has(source))
   if (shared === undefined) return
   const hint = 'put {{.Task.Slot}} in its name, mount it read-only, or set max to 1'
-  throw invalid('autoscale', `the replicas would share the volume ${shared.source}, and all write to it; ${hint}`, undefined)
+  throw invalidSpecError(
+    'autoscale',
+    `the replicas would share the volume ${shared.source}, and all write to it; ${hint}`,
+    undefined,
+  )
 }
 
 function rejectUnreadable({ port }: AutoscaleMetric, { ports = [], task }: ResolvedServiceSpec): void {
   // Nodes learn of a gauge through the catalog, which has only the services that can be reached.
   if (typeof port === 'number' && isReachable(task)) return
   if (typeof port === 'number')
-    throw invalid('autoscale.metric.port', 'a process is read only on its ports; declare this one in ports', port)
+    throw invalidSpecError('autoscale.metric.port', 'a process is read only on its ports; declare this one in ports', port)
   if (ports.some(({ protocol, name }) => protocol === 'tcp' && (port === undefined || name === port))) return
   const lack = port === undefined ? 'the service has no TCP port from which to read the gauge' : `no TCP port is named ${port}`
-  throw invalid('autoscale.metric.port', `${lack}; declare one in ports, or give its number`, port)
+  throw invalidSpecError('autoscale.metric.port', `${lack}; declare one in ports, or give its number`, port)
 }
 
 function rejectBudget({ min, max }: Autoscale, minRunning: number): void {
   if (minRunning > max)
-    throw invalid('availability.minRunning', `expected at most ${max} (autoscale.max), got ${minRunning}`, minRunning)
+    throw invalidSpecError('availability.minRunning', `expected at most ${max} (autoscale.max), got ${minRunning}`, minRunning)
   if (min === 0 && minRunning > 0)
-    throw invalid(
+    throw invalidSpecError(
       'autoscale.min',
       `is 0, but availability.minRunning keeps ${minRunning} running; raise min, or remove the budget`,
       min,

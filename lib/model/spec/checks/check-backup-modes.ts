@@ -5,7 +5,7 @@ import { type MountBackup, mountBackupAt } from '../../data/backup-mode.js'
 import { storageLocationsOf } from '../../data/storage-locations.js'
 import { isDatabasePath, mountAround } from '../../data/volume.js'
 import { driverOf, runsOnHost } from '../../nodes/driver-abilities.js'
-import { invalid } from '../../validate.js'
+import { invalidSpecError } from '../../validate.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../service.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
@@ -13,7 +13,7 @@ export function checkBackupModes(spec: ServiceSpec, resolved: ResolvedServiceSpe
   for (const [index, setting] of (spec.backupModes ?? []).entries()) {
     const isRepeated = mountBackupAt(spec, setting.target) !== setting
     const fault = isRepeated ? 'it has two backup modes; keep one' : (faultOfFields(setting) ?? faultOfMount(setting, resolved))
-    if (fault !== undefined) throw invalid(`backupModes[${index}]`, `${setting.target}: ${fault}`, undefined)
+    if (fault !== undefined) throw invalidSpecError(`backupModes[${index}]`, `${setting.target}: ${fault}`, undefined)
   }
 }
 

@@ -1,7 +1,7 @@
 /** Validates `backup`. */
 import { cronFault, defaultTimezone, timezoneFault } from '../../apps/cron.js'
 import { dataOf } from '../../data/volume.js'
-import { invalid } from '../../validate.js'
+import { invalidSpecError } from '../../validate.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../service.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
@@ -9,14 +9,18 @@ export function checkBackup({ backup, backupModes = [] }: ServiceSpec, resolved:
   if (backup === undefined) return
   const { cron, timezone = defaultTimezone, before } = backup
   const inCron = cronFault(cron)
-  if (inCron !== undefined) throw invalid('backup.cron', inCron, cron)
+  if (inCron !== undefined) throw invalidSpecError('backup.cron', inCron, cron)
   const inTimezone = timezoneFault(timezone)
-  if (inTimezone !== undefined) throw invalid('backup.timezone', inTimezone, timezone)
+  if (inTimezone !== undefined) throw invalidSpecError('backup.timezone', inTimezone, timezone)
   if (before !== undefined && !before[0]?.trim())
-    throw invalid('backup.before', 'expected a program and its arguments, like ["redis-cli", "save"]', undefined)
+    throw invalidSpecError('backup.before', 'expected a program and its arguments, like ["redis-cli", "save"]', undefined)
   if (resolved.mode.job !== undefined || resolved.mode.isGlobal)
-    throw invalid('backup', 'only the data of a replicated service is copied; remove it', undefined)
+    throw invalidSpecError('backup', 'only the data of a replicated service is copied; remove it', undefined)
   const isBoundByMode = backupModes.some(({ mode }) => mode !== 'skip')
   if (!isBoundByMode && !dataOf(resolved, 'new', 1).some(({ binds, isWritten }) => binds && isWritten))
-    throw invalid('backup', 'the tasks write no data that is bound to a node; mount a named volume, or remove it', undefined)
+    throw invalidSpecError(
+      'backup',
+      'the tasks write no data that is bound to a node; mount a named volume, or remove it',
+      undefined,
+    )
 }

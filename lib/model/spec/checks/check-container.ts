@@ -1,7 +1,7 @@
 /** Validates the parts of a task template that apply only to containers. */
 
 import { abilitiesOf, driverOf, isContainer } from '../../nodes/driver-abilities.js'
-import { invalid } from '../../validate.js'
+import { invalidSpecError } from '../../validate.js'
 import type { TaskTemplate } from '../service.js'
 import { fileAccessFields } from '../spec-fields.js'
 
@@ -10,19 +10,23 @@ export function checkContainerTask(task: TaskTemplate): void {
   const { image, container = {}, networks = [] } = task
   if (!isContainer(task)) {
     const [path] = containerPaths(task)
-    if (path !== undefined) throw invalid(path, 'applies only to containers; set task.image, or leave it out', undefined)
+    if (path !== undefined) throw invalidSpecError(path, 'applies only to containers; set task.image, or leave it out', undefined)
     return
   }
   const driver = driverOf(task)
   if (!abilitiesOf(driver).images)
-    throw invalid('task.image', `the ${driver} driver runs no image; leave out task.driver or task.image`, image)
+    throw invalidSpecError('task.image', `the ${driver} driver runs no image; leave out task.driver or task.image`, image)
   for (const name of Object.keys(container.aliases ?? {})) {
     if (!(networks.length === 0 ? ['default'] : networks).includes(name))
-      throw invalid(`task.container.aliases.${name}`, 'the task does not join this network; add it to task.networks', name)
+      throw invalidSpecError(
+        `task.container.aliases.${name}`,
+        'the task does not join this network; add it to task.networks',
+        name,
+      )
   }
   for (const [name, { soft, hard }] of Object.entries(container.ulimits ?? {})) {
     if (hard !== -1 && (soft > hard || soft === -1))
-      throw invalid(`task.container.ulimits.${name}.soft`, `is above the hard limit of ${hard}; lower it`, soft)
+      throw invalidSpecError(`task.container.ulimits.${name}.soft`, `is above the hard limit of ${hard}; lower it`, soft)
   }
 }
 

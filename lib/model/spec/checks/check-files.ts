@@ -2,7 +2,7 @@
 
 import { isDigest, unsentPathOf } from '../../data/files.js'
 import { isContainer } from '../../nodes/driver-abilities.js'
-import { check, invalid, text } from '../../validate.js'
+import { checkSchema, invalidSpecError, text } from '../../validate.js'
 import type { TaskTemplate } from '../service.js'
 
 const absoluteForm = /^(?:\/|[A-Za-z]:[\\/])/
@@ -13,21 +13,22 @@ const inside = text(/^(?!\/|(?:.*\/)?\.\.(?:\/|$))/s, 'a relative path inside th
 export function checkFiles(task: TaskTemplate): void {
   const { files, workingDir, mounts = [] } = task
   if (files !== undefined && isContainer(task))
-    throw invalid('task.files', 'applies only to processes; give a container its files by a mount', undefined)
+    throw invalidSpecError('task.files', 'applies only to processes; give a container its files by a mount', undefined)
   // The client makes an absolute directory relative when it sends the folder.
   const isAbsolute = files === undefined || (!isDigest(files) && absoluteForm.test(workingDir ?? ''))
-  if (workingDir !== undefined) check(isAbsolute ? absolute : inside, workingDir, 'task.workingDir')
+  if (workingDir !== undefined) checkSchema(isAbsolute ? absolute : inside, workingDir, 'task.workingDir')
   for (const [index, mount] of mounts.entries()) {
     if (mount.type !== 'files') continue
     const where = `task.mounts[${index}]`
-    if (mount.subpath !== undefined) check(inside, mount.subpath, `${where}.subpath`)
+    if (mount.subpath !== undefined) checkSchema(inside, mount.subpath, `${where}.subpath`)
     if (mount.copy === undefined && (mount.subpath !== undefined || (mount.digest !== undefined && !mount.readOnly)))
-      throw invalid(`${where}.copy`, 'is missing; only a whole, read-only mount needs no copy', undefined)
+      throw invalidSpecError(`${where}.copy`, 'is missing; only a whole, read-only mount needs no copy', undefined)
   }
 }
 
 /** The managers cannot read the caller's disk. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function rejectUnsent(task: TaskTemplate): void {
   const path = unsentPathOf(task)
-  if (path !== undefined) throw invalid(path, 'names files that have not been sent; use a client of release 0.5.0', undefined)
+  if (path !== undefined)
+    throw invalidSpecError(path, 'names files that have not been sent; use a client of release 0.5.0', undefined)
 }

@@ -3,7 +3,7 @@
 import { abilitiesOf, driverOf, isContainer } from '../../nodes/driver-abilities.js'
 import { hasRollouts } from '../../tasks/rollout-policy.js'
 import type { Port } from '../../traffic/port.js'
-import { invalid } from '../../validate.js'
+import { invalidSpecError } from '../../validate.js'
 import type { HealthCheck } from '../health.js'
 import type { ServiceSpec } from '../service.js'
 
@@ -18,7 +18,11 @@ export function checkHealth(spec: ServiceSpec, ports: readonly Port[]): void {
   if (health !== undefined) checkProbe(spec, 'task.health', health, ports)
   if (ready === undefined) return
   if (!hasRollouts(spec))
-    throw invalid('task.ready', 'a job runs to completion and waits for no traffic; leave the ready check out', undefined)
+    throw invalidSpecError(
+      'task.ready',
+      'a job runs to completion and waits for no traffic; leave the ready check out',
+      undefined,
+    )
   checkProbe(spec, 'task.ready', ready, ports)
 }
 
@@ -26,13 +30,13 @@ function checkProbe({ task }: ServiceSpec, at: 'task.health' | 'task.ready', che
   const kinds = probeKinds.filter((kind) => check[kind])
   const mayUseImage = at === 'task.health' && isContainer(task)
   if (kinds.length > 1 || (kinds.length === 0 && !mayUseImage)) {
-    throw invalid(at, `expected one of command, http and tcp, got ${kinds.join(' and ') || 'none'}`, undefined)
+    throw invalidSpecError(at, `expected one of command, http and tcp, got ${kinds.join(' and ') || 'none'}`, undefined)
   }
   if (check.command !== undefined && !check.command[0]?.trim()) {
-    throw invalid(`${at}.command`, 'expected a program and its arguments, like ["node", "check.js"]', undefined)
+    throw invalidSpecError(`${at}.command`, 'expected a program and its arguments, like ["node", "check.js"]', undefined)
   }
   if (check.command !== undefined && !abilitiesOf(driverOf(task)).exec) {
-    throw invalid(`${at}.command`, `the ${driverOf(task)} driver runs no commands; use http or tcp`, undefined)
+    throw invalidSpecError(`${at}.command`, `the ${driverOf(task)} driver runs no commands; use http or tcp`, undefined)
   }
   checkPort(at, check, ports)
 }
@@ -43,11 +47,11 @@ function checkPort(at: string, { http, tcp }: HealthCheck, ports: readonly Port[
   const path = `${at}.${http ? 'http' : 'tcp'}.port`
   const usable = ports.filter(({ protocol }) => protocol !== 'udp')
   if (probe.port === undefined) {
-    if (usable.length === 0) throw invalid(path, 'is missing; give a port number, or add a TCP port to ports', undefined)
+    if (usable.length === 0) throw invalidSpecError(path, 'is missing; give a port number, or add a TCP port to ports', undefined)
     return
   }
   const names = usable.flatMap(({ name }) => name ?? [])
   if (names.includes(probe.port)) return
   const message = `expected a number or the name of a TCP port in ports (${names.join(', ') || 'none has a name'})`
-  throw invalid(path, `${message}, got ${JSON.stringify(probe.port)}`, probe.port)
+  throw invalidSpecError(path, `${message}, got ${JSON.stringify(probe.port)}`, probe.port)
 }

@@ -5,7 +5,7 @@ import { expectedVolumeName, type Mount, volumeNameForm } from '../../data/mount
 import { abilitiesOf, driverOf, isContainer } from '../../nodes/driver-abilities.js'
 import { replaceTemplates, templateAdvice, unknownTemplates } from '../../tasks/task-templates.js'
 import { type Scoped, scopedNameCharsMax } from '../../tenants/scope.js'
-import { check, invalid } from '../../validate.js'
+import { checkSchema, invalidSpecError } from '../../validate.js'
 import type { TaskTemplate } from '../service.js'
 import { schemaOf } from '../spec-field.js'
 import { mountFields } from '../spec-fields.js'
@@ -22,16 +22,17 @@ export function checkMounts(task: TaskTemplate): void {
   const { mounts = [] } = task
   // Only the nodes know whether another driver mounts anything without an image.
   if (mounts.length > 0 && !isContainer(task) && !abilitiesOf(driverOf(task)).isAssumed)
-    throw invalid('task.mounts', 'applies only to containers; set task.image, or leave it out', undefined)
+    throw invalidSpecError('task.mounts', 'applies only to containers; set task.image, or leave it out', undefined)
   const targets = new Set<string>()
   for (const [index, mount] of mounts.entries()) {
     const where = `task.mounts[${index}]`
-    check(schemas[mount.type], mount, where)
+    checkSchema(schemas[mount.type], mount, where)
     checkSource(mount, `${where}.source`)
     rejectUnknownTemplate(mount.target, `${where}.target`)
     const target = posix.resolve(mount.target)
-    if (target === '/') throw invalid(`${where}.target`, 'nothing can be mounted at /; choose a directory', mount.target)
-    if (targets.has(target)) throw invalid(`${where}.target`, `another mount is at ${target} already; keep one of them`, target)
+    if (target === '/') throw invalidSpecError(`${where}.target`, 'nothing can be mounted at /; choose a directory', mount.target)
+    if (targets.has(target))
+      throw invalidSpecError(`${where}.target`, `another mount is at ${target} already; keep one of them`, target)
     targets.add(target)
   }
 }
@@ -41,7 +42,11 @@ export function checkScopedMounts({ namespace, mounts = [] }: Scoped & Pick<Task
   const isLong = (mount: Mount): boolean => mount.type === 'volume' && (mount.source?.length ?? 0) > scopedNameCharsMax
   const index = namespace === undefined ? -1 : mounts.findIndex(isLong)
   if (index >= 0)
-    throw invalid(`task.mounts[${index}].source`, `expected at most ${scopedNameCharsMax} characters in a namespace`, undefined)
+    throw invalidSpecError(
+      `task.mounts[${index}].source`,
+      `expected at most ${scopedNameCharsMax} characters in a namespace`,
+      undefined,
+    )
 }
 
 function checkSource(mount: Mount, where: string): void {
@@ -49,13 +54,17 @@ function checkSource(mount: Mount, where: string): void {
   const { source } = mount
   rejectUnknownTemplate(source, where)
   if (mount.type === 'volume' && !volumeNameForm.test(replaceTemplates(source, 'xx')))
-    throw invalid(where, `expected ${expectedVolumeName}, got ${JSON.stringify(source)}`, source)
+    throw invalidSpecError(where, `expected ${expectedVolumeName}, got ${JSON.stringify(source)}`, source)
   // The engine creates a source only for mounts in its short form, whose parts are separated by colons.
   if (mount.type === 'bind' && mount.createSource === true && `${source}${mount.target}`.includes(':'))
-    throw invalid(where, 'a path with a colon cannot be created; create it on the node and leave out createSource', source)
+    throw invalidSpecError(
+      where,
+      'a path with a colon cannot be created; create it on the node and leave out createSource',
+      source,
+    )
 }
 
 function rejectUnknownTemplate(value: string, where: string): void {
   const [unknown] = unknownTemplates(value)
-  if (unknown !== undefined) throw invalid(where, `unknown template ${unknown}; ${templateAdvice}`, value)
+  if (unknown !== undefined) throw invalidSpecError(where, `unknown template ${unknown}; ${templateAdvice}`, value)
 }

@@ -1,6 +1,6 @@
 /** Validates `dependsOn` and `preDeploy`. */
 
-import { invalid } from '../../validate.js'
+import { invalidSpecError } from '../../validate.js'
 import { dependencyCycle, namesAwaited, resolveDependency } from '../order.js'
 import type { ServiceSpec } from '../service.js'
 
@@ -8,13 +8,14 @@ import type { ServiceSpec } from '../service.js'
 export function checkOrder({ dependsOn = [], preDeploy, mode }: ServiceSpec): void {
   const names = dependsOn.map((each) => resolveDependency(each).service)
   for (const [index, name] of names.entries()) {
-    if (names.indexOf(name) < index) throw invalid(`dependsOn[${index}]`, 'is named twice; name it once', name)
+    if (names.indexOf(name) < index) throw invalidSpecError(`dependsOn[${index}]`, 'is named twice; name it once', name)
   }
   if (preDeploy === undefined) return
   if (!preDeploy.command[0]?.trim()) {
-    throw invalid('preDeploy.command', 'expected a program and its arguments, like ["npm", "run", "migrate"]', undefined)
+    throw invalidSpecError('preDeploy.command', 'expected a program and its arguments, like ["npm", "run", "migrate"]', undefined)
   }
-  if (mode?.job !== undefined) throw invalid('preDeploy', 'a job has no rollout; let it depend on another job instead', undefined)
+  if (mode?.job !== undefined)
+    throw invalidSpecError('preDeploy', 'a job has no rollout; let it depend on another job instead', undefined)
 }
 
 /** Rejects a spec that would close a cycle with the services that `specOf` finds. */
@@ -23,7 +24,7 @@ export function rejectCycle(spec: ServiceSpec, specOf: (name: string) => Service
   if (cycle === undefined) return
   if (cycle.length > 2 && spec.placement?.with?.includes(cycle[1] as string)) {
     const message = `the services would wait for each other (${cycle.join(' → ')}); one side is enough to keep two services together`
-    throw invalid('placement.with', message, undefined)
+    throw invalidSpecError('placement.with', message, undefined)
   }
-  throw invalid('dependsOn', `the dependencies form a cycle (${cycle.join(' → ')}); remove one of them`, undefined)
+  throw invalidSpecError('dependsOn', `the dependencies form a cycle (${cycle.join(' → ')}); remove one of them`, undefined)
 }

@@ -1,23 +1,24 @@
 /** Validates the rules of `placement` that name other services. */
 
-import { invalid } from '../../validate.js'
+import { invalidSpecError } from '../../validate.js'
 import type { ServiceSpec } from '../service.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkPlacement({ name, placement = {} }: ServiceSpec): void {
   const { with: partners = [], apartFrom = [] } = placement
   if (partners.includes(name))
-    throw invalid(
+    throw invalidSpecError(
       'placement.with',
       "names the service itself; to keep its tasks together, set placement.strategy to 'binpack'",
       name,
     )
   if (apartFrom.includes(name))
-    throw invalid(
+    throw invalidSpecError(
       'placement.apartFrom',
       'names the service itself; for one task on each node, set placement.maxPerNode to 1',
       name,
     )
   const both = apartFrom.find((other) => partners.includes(other))
-  if (both !== undefined) throw invalid('placement.apartFrom', `${both} is in placement.with too; remove one of the two`, both)
+  if (both !== undefined)
+    throw invalidSpecError('placement.apartFrom', `${both} is in placement.with too; remove one of the two`, both)
 }

@@ -220,7 +220,7 @@ export interface Coordination {
   cron(name: string, expression: string, work: (turn: ScheduledTurn) => unknown, o?: CronOptions): Registration
 }
 
-export interface Grant {
+export interface ClaimGrant {
   readonly ticket: string
   readonly fence: number
   /** The leader asks the holder to hand the duty to a peer that has fewer. */
@@ -326,7 +326,7 @@ export const leaseMethods = {
   /** The grants of a lease. If the stream breaks, the leader checks whether the holder has died. */
   lease: defineMethod({
     params: byLease,
-    result: returns<Grant>(),
+    result: returns<ClaimGrant>(),
     effect: 'stream',
     servedBy: 'leader',
     isReopened: true,
@@ -349,7 +349,7 @@ export const leaseMethods = {
       v.check(({ kind, name }) => (kind === 'leader') === (name === leaderDuty), `only leader work is named ${leaderDuty}`),
       v.check(({ kind, timetable }) => (kind === 'schedule') === (timetable !== undefined), 'only a schedule has a timetable'),
     ),
-    result: returns<Grant | null>(),
+    result: returns<ClaimGrant | null>(),
     effect: 'write',
     target: ['ticket'],
     access: 'everybody',

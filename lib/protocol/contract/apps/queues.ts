@@ -19,8 +19,8 @@ import {
   type QueueJobState,
   type QueueTotals,
   queueNameMessage,
+  type queueOptionRanges,
   rangeMessage,
-  type ranges,
   resultBytesMax,
   stackCharsMax,
 } from '../../../model/apps/queue.js'
@@ -277,8 +277,9 @@ export const awaitedIdsMax = 5_000
 const name = v.custom<string>(isName, queueNameMessage)
 const token = v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax))
 const atMost = <Item extends v.GenericSchema>(item: Item, length: number) => v.pipe(v.array(item), v.maxLength(length))
-const within = (option: keyof typeof ranges) => v.custom<number>((value) => isInRange(option, value), rangeMessage(option))
-const setting = (option: keyof typeof ranges) => v.optional(v.nullable(within(option)))
+const within = (option: keyof typeof queueOptionRanges) =>
+  v.custom<number>((value) => isInRange(option, value), rangeMessage(option))
+const setting = (option: keyof typeof queueOptionRanges) => v.optional(v.nullable(within(option)))
 const ids = v.optional(atMost(name, jobsPerCommand))
 
 /** @internal */

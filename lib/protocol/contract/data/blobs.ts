@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import { blobDigestForm, expectedBlobDigest, type ImageFacts } from '../../../model/data/blob.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
-import type { Offer } from '../peers/bulk.js'
+import type { BulkOffer } from '../peers/bulk.js'
 import { bytes, count, nothing, shortText } from '../schemas.js'
 
 /** Lets the caller follow or abort an upload. */
@@ -51,7 +51,7 @@ export interface BlobLocation {
   readonly sizeBytes: number
   readonly key: Uint8Array
   readonly file: string
-  readonly holders: readonly (Offer & { readonly name: string })[]
+  readonly holders: readonly (BulkOffer & { readonly name: string })[]
   readonly image?: ImageFacts | undefined
 }
 

@@ -112,7 +112,7 @@ function asLatin1({ text, bytes }: UnitLogLine): string {
   return bytes === undefined ? text : Buffer.from(bytes).toString('latin1')
 }
 
-export async function* matching(lines: AsyncIterable<UnitLogLine>, filter: LogFilter): AsyncGenerator<UnitLogLine> {
+export async function* matchingLines(lines: AsyncIterable<UnitLogLine>, filter: LogFilter): AsyncGenerator<UnitLogLine> {
   const matcher = new LineMatcher(filter)
   for await (const line of lines) for (const match of matcher.push(line)) yield match
   yield* matcher.end()

@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import { isSkeinError } from '../../../base/errors.js'
 import { LogPosition } from '../../../model/tasks/log-position.js'
 import type { LogOptions } from '../../../model/tasks/task-io.js'
-import type { Checked } from '../define.js'
+import type { Validated } from '../define.js'
 import { defineMethod, returns } from '../define.js'
 import { count, ref } from '../schemas.js'
 
@@ -102,7 +102,7 @@ export interface NodeLine extends Omit<LogLine, 'task' | 'node' | 'notice'> {
 }
 
 /** @internal */
-export type LogRequest = Checked<v.InferOutput<typeof logRequest>>
+export type LogRequest = Validated<v.InferOutput<typeof logRequest>>
 
 /** @internal */
 export const logMethods = {

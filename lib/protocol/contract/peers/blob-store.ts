@@ -1,8 +1,8 @@
 /** What the leader asks of a node's blob store, the directory in which the node holds encrypted blobs. */
 import * as v from 'valibot'
-import type { Checked } from '../define.js'
+import type { Validated } from '../define.js'
 import { bytes, count } from '../schemas.js'
-import { type Offer, offerSchema } from './bulk.js'
+import { type BulkOffer, offerSchema } from './bulk.js'
 
 /** A whole copy is named by the SHA-256 of its bytes. */
 const file = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/))
@@ -23,7 +23,7 @@ export const blobRequestSchema = v.variant('type', [
   v.object({ type: v.literal('remove'), names: v.array(name) }),
 ])
 
-export type BlobStoreRequest = Checked<v.InferOutput<typeof blobRequestSchema>>
+export type BlobStoreRequest = Validated<v.InferOutput<typeof blobRequestSchema>>
 
 /** The names for `list`, and none for the other requests. */
 export const blobResponseSchema = v.array(name)
@@ -36,6 +36,6 @@ export const blobReadSchema = v.object({ name, offset: count })
 /** Every member may read from every blob store. The bytes are encrypted, and their names cannot be guessed. */
 export const blobStoreTicket = 'shelf'
 
-export function blobStoreOf({ id, address }: { readonly id: string; readonly address: string }): Offer {
+export function blobStoreOf({ id, address }: { readonly id: string; readonly address: string }): BulkOffer {
   return { node: id, address, ticket: blobStoreTicket }
 }

@@ -6,7 +6,7 @@ const short = v.pipe(v.string(), v.maxLength(255))
 export const offerSchema = v.object({ node: short, address: short, ticket: short })
 
 /** Leads to bytes on a node. The ticket is the only proof of the right to them, so pass it only to the node that needs it. */
-export interface Offer {
+export interface BulkOffer {
   readonly node: string
   /** '' if the node only dials out. */
   readonly address: string
@@ -14,18 +14,18 @@ export interface Offer {
 }
 
 /** What stands behind an offer. The parameters come from another node, which may be a worker: validate them. */
-export interface Served {
+export interface BulkSource {
   read?(params: unknown, signal: AbortSignal): AsyncIterable<Uint8Array>
   write?(params: unknown, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<unknown>
 }
 
 /** A broken stream throws ERR_SKEIN_PRECONDITION with `what: 'transfer'`. Resuming is up to the caller. */
-export interface Bulk {
+export interface BulkTransport {
   /** @param ticket Default: a random one. */
-  offer(served: Served, ticket?: string): Offer & Disposable
-  read(offer: Offer, params: unknown, signal: AbortSignal): AsyncIterable<Uint8Array>
+  offer(served: BulkSource, ticket?: string): BulkOffer & Disposable
+  read(offer: BulkOffer, params: unknown, signal: AbortSignal): AsyncIterable<Uint8Array>
   write(
-    offer: Offer,
+    offer: BulkOffer,
     params: unknown,
     chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
     signal: AbortSignal,

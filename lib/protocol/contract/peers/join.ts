@@ -65,7 +65,7 @@ export interface JoinRequest extends KeyRequest, TokenClaim {
 /** The cluster's root certificates. */
 export type ClusterTrust = Extract<Trust, { type: 'roots' }>
 
-export interface Certified {
+export interface IssuedCertificate {
   /** DER. */
   readonly certificate: Uint8Array
   readonly trust: ClusterTrust
@@ -76,7 +76,7 @@ interface OfRecord {
   readonly version: number
 }
 
-export interface JoinResponse extends Certified, OfRecord {
+export interface JoinResponse extends IssuedCertificate, OfRecord {
   /** The node's name as recorded in the cluster. */
   readonly name: string
   readonly role: TokenRole
@@ -87,7 +87,7 @@ export interface JoinResponse extends Certified, OfRecord {
   readonly managers: readonly ManagerAddress[]
 }
 
-export interface RenewResponse extends Certified, OfRecord {
+export interface RenewResponse extends IssuedCertificate, OfRecord {
   readonly role: TokenRole
   /** Only for managers. */
   readonly raftId: number | undefined
@@ -104,7 +104,7 @@ export interface CredentialRequest extends KeyRequest {
   readonly token: TokenClaim | undefined
 }
 
-export interface CredentialResponse extends Certified {
+export interface CredentialResponse extends IssuedCertificate {
   readonly role: CertifiedRole
 }
 

@@ -1,9 +1,9 @@
 /** The methods that peers call on each other, apart from the control methods. */
 import type { CallLane } from '../call.js'
-import { accesses, type Scopes } from '../principal.js'
+import { accessPresets, type RoleScopes } from '../principal.js'
 
-export interface Method {
-  readonly scopes: Scopes
+export interface LinkMethod {
+  readonly scopes: RoleScopes
   /** Default `other`. */
   readonly lane?: CallLane | undefined
   /** The peers that may receive the method, apart from managers. Calls to managers carry secrets, roots and assignments. */
@@ -19,13 +19,13 @@ const relay = { scopes: managers, lane: 'upkeep' } as const
 const bulk = { scopes: peers, alsoSentTo: 'workers', isBulk: true } as const
 const agent = { scopes: managers, alsoSentTo: 'anybody' } as const
 
-export const peerMethods: Readonly<Record<string, Method>> = {
+export const peerMethods: Readonly<Record<string, LinkMethod>> = {
   // Newcomers, and members that ask for another certificate.
   'join.join': { scopes: { newcomer: 'any' } },
   'join.meet': { scopes: { newcomer: 'any' } },
   'join.credential': { scopes: { ...peers, newcomer: 'any' } },
   'join.managers': {
-    scopes: { ...accesses.everybody, key: 'any', newcomer: 'any', returning: 'any', demoted: 'any' },
+    scopes: { ...accessPresets.everybody, key: 'any', newcomer: 'any', returning: 'any', demoted: 'any' },
     alsoSentTo: 'anybody',
   },
   'join.renew': { scopes: { manager: 'own', worker: 'own', returning: 'own', demoted: 'own' }, lane: 'upkeep' },

@@ -25,7 +25,7 @@ export interface SessionApi {
    * @param observation sent only to a leader that has asked for it
    * @throws ERR_SKEIN_SESSION_INVALID, ERR_SKEIN_NOT_LEADER
    */
-  beat(node: string, session: string, agoMs?: number, observation?: Observation): Promise<BeatResponse>
+  beat(node: string, session: string, agoMs?: number, observation?: ObservationReport): Promise<BeatResponse>
   /** First one `complete` message, then `incremental` ones. @throws ERR_SKEIN_SESSION_INVALID */
   assignments(node: string, session: string, signal: AbortSignal): AsyncIterable<Assignments>
   /**
@@ -42,12 +42,12 @@ export interface BeatResponse {
   readonly heartbeatMs: number
   /** Milliseconds since a majority last confirmed the sender's leadership. Absent if unconfirmed or not reported. */
   readonly ledAgoMs?: number
-  /** Asks for an `Observation` in the next heartbeat. `fresh`: a monitor period waits for it, so ping the drivers now. From level 8. */
+  /** Asks for an `ObservationReport` in the next heartbeat. `fresh`: a monitor period waits for it, so ping the drivers now. From level 8. */
   readonly observe?: 'fresh' | 'recent'
 }
 
 /** What a worker cannot say about its tasks. Times are ages, because the clocks of two peers are never compared. */
-export interface Observation {
+export interface ObservationReport {
   /** The drivers' last answered pings were sent this long before the reply to the previous heartbeat arrived. */
   readonly lagMs: number
   /** The tasks that are unobserved, or recently were. */

@@ -1,6 +1,6 @@
 /** Requests that the leader passes on to the node of a running task: commands, files and stats. */
 import * as v from 'valibot'
-import type { Checked } from '../define.js'
+import type { Validated } from '../define.js'
 
 /** Input and output travel in pieces of at most this size, so that they do not hold up a link. */
 export const pieceBytesMax = 64 * 1024
@@ -81,7 +81,7 @@ export const taskResponseSchema = v.variant('type', [
   }),
 ])
 
-export type TaskRequest = Checked<v.InferOutput<typeof taskRequestSchema>>
+export type TaskRequest = Validated<v.InferOutput<typeof taskRequestSchema>>
 
 export type TaskResponse = v.InferOutput<typeof taskResponseSchema>
 

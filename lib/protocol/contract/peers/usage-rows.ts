@@ -12,7 +12,7 @@ import {
   string,
   transform,
 } from '../../../base/wire/decode.js'
-import { bucketsMax, type TaskMetrics, type Traffic, type UsageRow } from '../../../model/tasks/usage.js'
+import { bucketsMax, type TaskMetrics, type TrafficSample, type UsageRow } from '../../../model/tasks/usage.js'
 
 /** Has a `UsageRow` under the id of each service with metrics on the node. A row is rewritten only when its metrics move. */
 export const usageTable = 'usage'
@@ -53,7 +53,7 @@ export type UsageCaller = (node: string, request: UsageRequest, deadlineMs: numb
 /** A task has metrics from its own node, and traffic from every node that passes it requests. */
 export interface TaskUsageRow extends TaskMetrics {
   readonly id: string
-  readonly traffic?: Traffic
+  readonly traffic?: TrafficSample
 }
 
 export const faultLengthMax = 300

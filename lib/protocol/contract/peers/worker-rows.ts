@@ -26,7 +26,7 @@ export const taskTable = 'tasks'
 export const loadTable = 'load'
 
 /** An observed task; its key is the task's id, which names one attempt: `service.slot.generation`. */
-export interface TaskRow extends TaskStatus {
+export interface TaskStatusRow extends TaskStatus {
   readonly state: TaskState
   readonly exitCode?: number
   /** See `TaskReport`. */
@@ -131,19 +131,19 @@ export const readLoadRow = object({
 
 type Reported = Omit<TaskReport, 'id' | 'reason'> & { readonly reason?: unknown }
 
-export function taskRowOf(report: Reported): TaskRow {
+export function taskRowOf(report: Reported): TaskStatusRow {
   const { createdAtMs } = report
   return { ...storedPartOf(report), ...(createdAtMs !== undefined && { createdAtMs }) }
 }
 
 /** The part of a report that the cluster stores, validated and truncated. */
-export function storedPartOf(report: Reported): Omit<TaskRow, 'createdAtMs'> {
+export function storedPartOf(report: Reported): Omit<TaskStatusRow, 'createdAtMs'> {
   const { state, exitCode } = report
   return { state, ...reportedStatus(report), ...(exitCode !== undefined && { exitCode }) }
 }
 
 /** A manager's view of one gossip table, with the rows of all nodes. */
-export interface Rows<T> {
+export interface GossipTableView<T> {
   rows(): Iterable<{ readonly owner: string; readonly key: string; readonly value: T }>
   /** Yields the current value of rows that changed since the previous read. Ends when the signal aborts. */
   watch(

@@ -1,7 +1,7 @@
 /** The recent changes, for watchers that resume. Each namespace has a window, so that a flood in one costs the others nothing. Pure. */
 import { fairCap } from '../../../base/fair-cap.js'
 import { defaultNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
-import type { Change } from './changes.js'
+import type { RecordChange } from './changes.js'
 
 /** The number of changes retained in one window. */
 export const retainedMax = 10_000
@@ -19,7 +19,7 @@ const changeBytes = 512
 export const commonWindow = ''
 
 interface Window {
-  changes: Change[]
+  changes: RecordChange[]
   valueBytes: number
   /** Changes up to this version are no longer retained. */
   forgotten: number
@@ -37,7 +37,7 @@ export class ChangeWindows {
     this.#start = version
   }
 
-  add(name: string, change: Change): void {
+  add(name: string, change: RecordChange): void {
     const window = this.#windows.get(name) ?? this.#open(name, this.#start)
     window.changes.push(change)
     window.valueBytes += valueBytes(change)
@@ -62,7 +62,7 @@ export class ChangeWindows {
    * The changes after a version, in order. Undefined if some are no longer retained.
    * @param names Default: all windows.
    */
-  after(since: number, names: readonly string[] | undefined): readonly Change[] | undefined {
+  after(since: number, names: readonly string[] | undefined): readonly RecordChange[] | undefined {
     const windows = names?.flatMap((name) => this.#windows.get(name) ?? []) ?? [...this.#windows.values()]
     if (since < this.#start || (names === undefined && since < this.#removed)) return undefined
     if (windows.some(({ forgotten }) => since < forgotten)) return undefined
@@ -89,20 +89,20 @@ export class ChangeWindows {
     const isOver = (count: number): boolean =>
       count > retainedMax || window.valueBytes > watchBufferBytesMax || window.valueBytes + count * changeBytes > bytesMax
     let cut = 0
-    for (; isOver(changes.length - cut); cut++) window.valueBytes -= valueBytes(changes[cut] as Change)
-    window.forgotten = (changes[cut - 1] as Change).version
+    for (; isOver(changes.length - cut); cut++) window.valueBytes -= valueBytes(changes[cut] as RecordChange)
+    window.forgotten = (changes[cut - 1] as RecordChange).version
     window.changes = changes.slice(cut)
     if (isTenant(name)) this.#tenantsBytes -= before - bytesOf(window)
   }
 }
 
-export function windowOf(change: Change): string {
+export function windowOf(change: RecordChange): string {
   if (change.kind === 'node' || change.kind === 'cluster') return commonWindow
   return namespaceOf(change.type === 'set' ? change.object : change.was)
 }
 
 /** The size of a key's old and new values. Other records are small and count as 0. */
-export function valueBytes(change: Change): number {
+export function valueBytes(change: RecordChange): number {
   if (change.kind !== 'kv') return 0
   return (change.was?.value.length ?? 0) + (change.type === 'set' ? change.object.value.length : 0)
 }

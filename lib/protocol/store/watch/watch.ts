@@ -4,17 +4,17 @@ import { BoundedQueue } from '../../../base/async/bounded-queue.js'
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import { SharedIntervals } from '../../../base/async/shared-intervals.js'
 import type { Clock } from '../../../base/clock.js'
-import { sees, type Visibility } from '../../../model/tenants/namespace.js'
+import { canSee, type Visibility } from '../../../model/tenants/namespace.js'
 import { defaultNetwork } from '../../../model/traffic/network.js'
 import { ChangeWindows, commonWindow, valueBytes, watchBufferBytesMax, windowOf } from './change-windows.js'
-import type { Change, ChangeKind, StoreChange } from './changes.js'
+import type { RecordChange, StoreChange, WatchedRowKind } from './changes.js'
 
 export { retainedMax, watchBufferBytesMax } from './change-windows.js'
 export type { StoreChange } from './changes.js'
 
-export interface WatchOptions {
+export interface StoreWatchOptions {
   /** The kinds of objects to watch. Default: all. */
-  readonly kinds?: readonly ChangeKind[]
+  readonly kinds?: readonly WatchedRowKind[]
   /** Leaves out the changes of keys that do not start with this text. */
   readonly prefix?: string | undefined
   /** Leaves out the objects of namespaces that are not seen. Nodes belong to no namespace. The watch ends with its namespace. */
@@ -51,11 +51,11 @@ export class Watchers {
   }
 
   /** `unpublished` must hold all changes of each command in it, in the same order on every replica. */
-  publish(unpublished: readonly Change[], version: number): void {
+  publish(unpublished: readonly RecordChange[], version: number): void {
     this.#version = version
     // Every worker watches nodes, and a command may change a thousand tasks. So each audience is sorted out once for each kind.
     const sortedOut = new Map<string, readonly Watcher[]>()
-    const readersOf = (window: string, kind: ChangeKind): readonly Watcher[] => {
+    const readersOf = (window: string, kind: WatchedRowKind): readonly Watcher[] => {
       const key = `${kind} ${window}`
       const readers =
         sortedOut.get(key) ??
@@ -63,7 +63,7 @@ export class Watchers {
       sortedOut.set(key, readers)
       return readers
     }
-    let run: { readonly window: string; readonly kind: ChangeKind; readonly readers: readonly Watcher[] } | undefined
+    let run: { readonly window: string; readonly kind: WatchedRowKind; readonly readers: readonly Watcher[] } | undefined
     for (const change of withFractionalVersions(unpublished)) {
       const window = windowOf(change)
       if (run?.window !== window || run.kind !== change.kind)
@@ -86,7 +86,7 @@ export class Watchers {
   }
 
   /** Ends when the signal fires or the store closes. May be iterated once. */
-  watch({ kinds, prefix = '', visibility, since = this.#version, signal }: WatchOptions = {}): AsyncIterable<StoreChange> {
+  watch({ kinds, prefix = '', visibility, since = this.#version, signal }: StoreWatchOptions = {}): AsyncIterable<StoreChange> {
     return this.#follow(new Watcher(kinds, prefix, visibility, since), since, signal)
   }
 
@@ -131,19 +131,19 @@ export class Watchers {
 class Watcher {
   /** Undefined for all windows. */
   readonly windows: readonly string[] | undefined
-  readonly #kinds: ReadonlySet<ChangeKind> | undefined
+  readonly #kinds: ReadonlySet<WatchedRowKind> | undefined
   readonly #prefix: string
   readonly #visibility: Visibility | undefined
   /** The version that the reader claims to have. It may come from a replica that is ahead of this replica. */
   #since: number
-  readonly #queue = new BoundedQueue<Change>(queuedMax, 'refuse')
+  readonly #queue = new BoundedQueue<RecordChange>(queuedMax, 'refuse')
   #queuedBytes = 0
   #lost = false
   #owed = true
   #isEnding = false
   #waiting: Deferred<void> | undefined
 
-  constructor(kinds: readonly ChangeKind[] | undefined, prefix: string, visibility: Visibility | undefined, since: number) {
+  constructor(kinds: readonly WatchedRowKind[] | undefined, prefix: string, visibility: Visibility | undefined, since: number) {
     this.#visibility = visibility
     this.#prefix = prefix
     this.#kinds = kinds && new Set(kinds)
@@ -153,11 +153,11 @@ class Watcher {
       this.windows = wantsCommon ? [visibility.namespace, commonWindow] : [visibility.namespace]
   }
 
-  takes(kind: ChangeKind): boolean {
+  takes(kind: WatchedRowKind): boolean {
     return this.#kinds?.has(kind) ?? true
   }
 
-  push(change: Change): void {
+  push(change: RecordChange): void {
     // Queue nothing after an overflow. The reader lists all objects again when it receives the resync.
     if (this.#lost || this.#isEnding) return
     if (change.version <= this.#since || !this.takes(change.kind) || !this.#wants(change)) return
@@ -166,10 +166,10 @@ class Watcher {
     this.wake()
   }
 
-  #wants(change: Change): boolean {
+  #wants(change: RecordChange): boolean {
     if (change.kind === 'node' || change.kind === 'cluster') return true
     if (change.kind === 'kv' && !(change.type === 'set' ? change.object : change.was).key.startsWith(this.#prefix)) return false
-    return this.#visibility === undefined || sees(this.#visibility, change.type === 'set' ? change.object : change.was)
+    return this.#visibility === undefined || canSee(this.#visibility, change.type === 'set' ? change.object : change.was)
   }
 
   /** The namespace was removed. A reader that is ahead of this replica watches a namesake, and goes on. */
@@ -215,7 +215,7 @@ class Watcher {
   }
 
   /** True if the queue holds another change from the same command. */
-  #isMidway(change: Change): boolean {
+  #isMidway(change: RecordChange): boolean {
     const next = this.#queue.peek()
     return next !== undefined && commandOf(next) === commandOf(change)
   }
@@ -236,27 +236,27 @@ class Watcher {
  * command's version v. Earlier changes get fractions between v - 1 and v - 0.5, so a reader that rounds them sees duplicates but
  * misses nothing.
  */
-function withFractionalVersions(changes: readonly Change[]): readonly Change[] {
-  const placed: Change[] = []
+function withFractionalVersions(changes: readonly RecordChange[]): readonly RecordChange[] {
+  const placed: RecordChange[] = []
   for (let from = 0, to = 0; from < changes.length; from = to) {
-    const { version } = changes[from] as Change
+    const { version } = changes[from] as RecordChange
     while (changes[to]?.version === version) to++
     const last = to - 1
     for (let at = from; at < last; at++) {
       const share = (at - from + 1) / (to - from)
-      placed.push({ ...(changes[at] as Change), version: version - 1 + share / 2 })
+      placed.push({ ...(changes[at] as RecordChange), version: version - 1 + share / 2 })
     }
-    placed.push(changes[last] as Change)
+    placed.push(changes[last] as RecordChange)
   }
   return placed
 }
 
-function commandOf({ version }: Change): number {
+function commandOf({ version }: RecordChange): number {
   return Math.ceil(version)
 }
 
 /** A tenant's network `default` is created and removed with its namespace, whose own record reaches no watcher. */
-function marksNamespace(change: Change): boolean {
+function marksNamespace(change: RecordChange): boolean {
   if (change.kind !== 'network') return false
   const { name, namespace } = change.type === 'set' ? change.object : change.was
   return namespace !== undefined && name === defaultNetwork.name

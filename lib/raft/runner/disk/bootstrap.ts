@@ -15,7 +15,7 @@ import {
   type RaftId,
   type Snapshot,
 } from '../../core/index.js'
-import { corrupt, type RaftDisk, type WalBatch, type WalContents } from '../../wal/index.js'
+import { corruptFileError, type RaftDisk, type WalBatch, type WalContents } from '../../wal/index.js'
 import { applyTo, type StateMachine } from '../state-machine.js'
 
 /**
@@ -86,7 +86,7 @@ export async function alignMachine(
   const { reachedIndex } = machine
   const knownIndex = Math.max(machine.appliedIndex, reachedIndex ?? 0)
   if (knownIndex > lastIndex) {
-    throw corrupt(
+    throw corruptFileError(
       join(dir, 'log'),
       undefined,
       `the state machine has applied entry ${knownIndex}, but the log ends at ${lastIndex}: entries are missing`,

@@ -15,7 +15,7 @@ export interface TakeoverWatch {
 }
 
 /** Resolves once `to` is known to lead. @throws {SkeinError} ERR_SKEIN_TIMEOUT */
-export async function takeover({ to, timeoutMs, clock, observe, over }: TakeoverWatch): Promise<void> {
+export async function waitForTakeover({ to, timeoutMs, clock, observe, over }: TakeoverWatch): Promise<void> {
   const { promise, resolve, reject } = deferred()
   const forget = observe((event) => {
     if (event.type === 'role' && event.leader === to) resolve()

@@ -2,7 +2,7 @@ import { SkeinBug } from '../../../base/assert.js'
 import type { RawNode } from '../../core/index.js'
 import type { ResolvedRunnerOptions } from '../options.js'
 import { Proposal, type Proposals, type ProposeOptions } from './proposals.js'
-import { aborted, busy, proposalRejected, tooLarge } from './rejections.js'
+import { proposalRejected, raftAbortedError, raftBusyError, tooLarge } from './rejections.js'
 
 /** Limits on one batch of commands, so that the batch fits in one append message and one link frame. */
 const togetherMaxBytes = 48 * 1024
@@ -36,7 +36,7 @@ export class Proposer {
     const { maxEntryBytes } = this.#options
     if (data.length === 0 || data.length > maxEntryBytes) throw tooLarge(data.length, maxEntryBytes)
     const proposal = this.#admit(o, 1 + (more?.length ?? 0))
-    if (proposal.isAbortable) proposal.onAbort(() => this.#reject(proposal, aborted('propose')))
+    if (proposal.isAbortable) proposal.onAbort(() => this.#reject(proposal, raftAbortedError('propose')))
     this.#commands.push({ data, more, proposal })
     this.#queuedEntries += proposal.entryCount
     return proposal.promise
@@ -93,8 +93,8 @@ export class Proposer {
 
   #admit(o: ProposeOptions, entryCount = 1): Proposal {
     const { clock, electionTicks, tickMs, maxPendingProposals } = this.#options
-    if (o.signal?.aborted) throw aborted('propose')
-    if (this.#proposals.size + this.#queuedEntries + entryCount > maxPendingProposals) throw busy('maxPendingProposals')
+    if (o.signal?.aborted) throw raftAbortedError('propose')
+    if (this.#proposals.size + this.#queuedEntries + entryCount > maxPendingProposals) throw raftBusyError('maxPendingProposals')
     return new Proposal(clock.now(), o.deadlineMs ?? electionTicks * tickMs * 5, o, entryCount)
   }
 

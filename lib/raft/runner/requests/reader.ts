@@ -3,16 +3,16 @@ import type { ResolvedRunnerOptions } from '../options.js'
 import type { QuorumStatus } from '../status.js'
 import type { Applier } from './applier.js'
 import type { ConfirmOptions, WaitOptions } from './proposals.js'
-import { type ReadDeadline, Reads } from './reads.js'
-import { aborted, busy, noQuorum, withoutLease } from './rejections.js'
+import { PendingReads, type ReadDeadline } from './reads.js'
+import { noQuorum, raftAbortedError, raftBusyError, withoutLease } from './rejections.js'
 
 /** Decides when the state machine may be read: after a quorum confirmed the leader, or under the leader's lease. */
-export class Reader {
+export class ReadCoordinator {
   readonly #node: RawNode
   readonly #options: ResolvedRunnerOptions
   readonly #applier: Applier
   readonly #wake: () => void
-  readonly #reads: Reads
+  readonly #reads: PendingReads
   #ticks = 0
   /** Reads that the leader served from its lease. */
   byLease = 0
@@ -26,7 +26,7 @@ export class Reader {
     this.#applier = applier
     this.#wake = wake
     const { random } = options
-    this.#reads = new Reads(Buffer.from(Array.from({ length: 8 }, () => Math.floor(random() * 256))))
+    this.#reads = new PendingReads(Buffer.from(Array.from({ length: 8 }, () => Math.floor(random() * 256))))
   }
 
   get pending(): number {
@@ -91,9 +91,9 @@ export class Reader {
 
   /** @param index The read index, if already known. */
   #wait(deadline: ReadDeadline, { signal, isUrgent = false }: ConfirmOptions, index?: number): Promise<void> {
-    if (signal?.aborted) throw aborted('read')
-    if (!isUrgent && this.#reads.size >= this.#options.maxPendingReads) throw busy('maxPendingReads')
-    const done = this.#reads.wait(deadline, signal, () => aborted('read'), index)
+    if (signal?.aborted) throw raftAbortedError('read')
+    if (!isUrgent && this.#reads.size >= this.#options.maxPendingReads) throw raftBusyError('maxPendingReads')
+    const done = this.#reads.wait(deadline, signal, () => raftAbortedError('read'), index)
     this.#wake()
     return done
   }

@@ -20,7 +20,7 @@ interface Waiter {
  * Pending linearizable reads. Each waits for a quorum to confirm the leader, then for the read index to be applied (thesis §6.4).
  * Reads that arrive during a round share the next round.
  */
-export class Reads {
+export class PendingReads {
   /** Distinguishes our rounds from rounds started before a restart. */
   readonly #prefix: Uint8Array
   #waiting: Waiter[] = []

@@ -3,7 +3,7 @@ import { type ConfChangeReason, messageOf, SkeinError } from '../../../base/erro
 import { type BasicStatus, RaftError, type RaftId } from '../../core/index.js'
 import type { QuorumStatus } from '../status.js'
 
-export function busy(limit: string): SkeinError<'ERR_SKEIN_BUSY'> {
+export function raftBusyError(limit: string): SkeinError<'ERR_SKEIN_BUSY'> {
   return new SkeinError('ERR_SKEIN_BUSY', `too much is under way (${limit}); try again later`, { limit })
 }
 
@@ -33,12 +33,12 @@ export function notAVoter(id: RaftId): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   })
 }
 
-export function aborted(what: string): SkeinError<'ERR_SKEIN_ABORTED'> {
+export function raftAbortedError(what: string): SkeinError<'ERR_SKEIN_ABORTED'> {
   return new SkeinError('ERR_SKEIN_ABORTED', `${what}: the caller's signal was aborted`, { what })
 }
 
 /** Prefers the error that stopped the peer, such as a disk failure, because it is more informative. */
-export function stopped(cause?: unknown): SkeinError {
+export function raftStoppedError(cause?: unknown): SkeinError {
   if (cause instanceof SkeinError) return cause
   return new SkeinError(
     'ERR_SKEIN_STOPPED',
@@ -73,7 +73,7 @@ export function proposalRejected(error: unknown, status: BasicStatus): unknown {
   if (!(error instanceof RaftError) || error.code !== 'ERR_PROPOSAL_DROPPED') return error
   switch (error.reason) {
     case 'too-much-uncommitted':
-      return busy('maxUncommittedBytes')
+      return raftBusyError('maxUncommittedBytes')
     case 'transferring':
       // Report no leader. The caller can retry shortly and find the new one.
       return new SkeinError('ERR_SKEIN_NOT_LEADER', 'this peer hands its leadership over', { leader: undefined })

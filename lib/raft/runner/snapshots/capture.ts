@@ -4,7 +4,7 @@ import type { AnySnapshot, SnapshotChunks } from '../../../base/machines/snapsho
 import { isThenable } from '../../../base/user-code.js'
 
 /** After a promise, no command may be applied until it has settled. */
-export function capture(machine: { snapshot(): AnySnapshot }): SnapshotChunks | Promise<SnapshotChunks> {
+export function captureSnapshot(machine: { snapshot(): AnySnapshot }): SnapshotChunks | Promise<SnapshotChunks> {
   const chunks = machine.snapshot()
   if (isThenable(chunks)) return Promise.resolve(chunks).then(captureChunks)
   // The body of `async *snapshot` runs only while it is read. The tag also recognises a bound function.

@@ -10,7 +10,7 @@ import type { RaftDisk, SnapshotMeta } from '../../wal/index.js'
 import type { Applier } from '../requests/applier.js'
 import type { StateMachine } from '../state-machine.js'
 import { SummaryCollector } from '../summary.js'
-import { capture } from './capture.js'
+import { captureSnapshot } from './capture.js'
 
 const debug = createDebug('skein:raft')
 /** Memory limit on the entries kept from before a snapshot for slightly lagging peers. */
@@ -115,9 +115,9 @@ export class Snapshotter {
     this.#underWay = true
     this.#awaiting = this.#requested.splice(0)
     this.#scheduleAfter(meta.index)
-    let captured: ReturnType<typeof capture>
+    let captured: ReturnType<typeof captureSnapshot>
     try {
-      captured = capture(machine)
+      captured = captureSnapshot(machine)
     } catch (error) {
       this.#missed(meta, error)
       return

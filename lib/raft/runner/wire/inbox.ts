@@ -3,7 +3,7 @@ import createDebug from 'debug'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { kindOf, warnAbout } from '../../../base/user-code.js'
 import { isRaftError, type Message, RaftError, type RaftId, type RawNode, type Snapshot } from '../../core/index.js'
-import { corrupt } from '../../wal/index.js'
+import { corruptFileError } from '../../wal/index.js'
 import { decodeFrame, frameHead } from './raft-codec.js'
 
 const debug = createDebug('skein:raft')
@@ -103,7 +103,7 @@ export class Inbox {
     if (type !== 'MsgHeartbeat' || term < ours || commit <= last) return true
     if (commit > last + leapMax) return false
     const reason = `the leader says that this peer acknowledged entry ${commit}, and its log ends at ${last}`
-    throw corrupt(this.#dir, undefined, reason)
+    throw corruptFileError(this.#dir, undefined, reason)
   }
 
   #otherHistory(cause: RaftError): SkeinError {

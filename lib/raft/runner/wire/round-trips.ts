@@ -6,7 +6,7 @@ const BEATS_MAX = 64
 const SHARE_OF_NEW = 1 / 8
 
 /** Heartbeat round-trip times measured by the leader. They include the network and both event loops, but no disk I/O. */
-export class RoundTrips {
+export class HeartbeatRoundTrips {
   #term = 0
   readonly #sentAtMs = new Map<number, number>()
   readonly #smoothedMs = new Map<RaftId, number>()

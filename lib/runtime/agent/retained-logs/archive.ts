@@ -8,7 +8,7 @@ import { setImmediate } from '../../../base/timers.js'
 import { piecesMax } from '../../../model/tasks/log-text.js'
 import { lineBytesMax } from '../../drivers/line-splitter.js'
 import { gapRecord, recordAt } from '../../drivers/task-log.js'
-import type { Segment, SegmentStore } from './segments.js'
+import type { ArchiveSegment, SegmentStore } from './segments.js'
 
 export interface LogRetention {
   /** Lines are deleted at this age. */
@@ -29,7 +29,7 @@ interface Share {
   /** Its namespace is gone. A task that is still stopping may write more lines, which are not kept. */
   isPurged?: boolean
   /** By task, oldest first. */
-  readonly segments: Map<string, Segment[]>
+  readonly segments: Map<string, ArchiveSegment[]>
   usedBytes: number
   lastNumber: number
   /** No deleted line is newer than this. */
@@ -58,7 +58,7 @@ export class LogArchive {
   readonly options: ArchiveOptions
   readonly #shares = new Map<string, Share>()
   /** The segments that may grow. A segment of an earlier process, or one with a failed write, may end in a torn record. */
-  readonly #growing = new WeakMap<Segment, { isInLine: boolean }>()
+  readonly #growing = new WeakMap<ArchiveSegment, { isInLine: boolean }>()
   readonly #serially = limitConcurrency(1)
   #usedBytes = 0
   #nextFlush: Promise<void> | undefined
@@ -142,7 +142,7 @@ export class LogArchive {
   }
 
   /** A service's segments by task, oldest first. They change while lines are written. */
-  segmentsOf(service: string): ReadonlyMap<string, readonly Segment[]> {
+  segmentsOf(service: string): ReadonlyMap<string, readonly ArchiveSegment[]> {
     return this.#shares.get(service)?.segments ?? new Map()
   }
 
@@ -161,7 +161,7 @@ export class LogArchive {
   }
 
   /** The whole records among the first `sizeBytes` of a segment. */
-  async read(segment: Segment, sizeBytes: number): Promise<Buffer> {
+  async read(segment: ArchiveSegment, sizeBytes: number): Promise<Buffer> {
     await setImmediate() // a segment in memory is read without I/O
     const { buffer, byteOffset, length } = await this.options.store.read(segment)
     const bytes = Buffer.from(buffer, byteOffset, Math.min(length, sizeBytes))
@@ -189,7 +189,7 @@ export class LogArchive {
   }
 
   /** A long line or a stack trace stays in one segment, because a search matches each segment alone. */
-  async #segmentFor(service: string, task: string, records: Buffer, fullBytes: number): Promise<Segment> {
+  async #segmentFor(service: string, task: string, records: Buffer, fullBytes: number): Promise<ArchiveSegment> {
     const { atMs: firstMs, isIndented } = recordAt(records, 0)
     const share = this.#shareOf(service)
     const last = share.segments.get(task)?.at(-1)
@@ -239,11 +239,11 @@ export class LogArchive {
   }
 
   async #dropOldest({ segments }: Share): Promise<void> {
-    const firsts = Array.from(segments.values(), ([first]) => first as Segment)
+    const firsts = Array.from(segments.values(), ([first]) => first as ArchiveSegment)
     await this.#drop(firsts.reduce((a, b) => ((b.lastMs - a.lastMs || b.number - a.number) < 0 ? b : a)))
   }
 
-  async #drop(segment: Segment): Promise<void> {
+  async #drop(segment: ArchiveSegment): Promise<void> {
     const share = this.#shareOf(segment.service)
     const { segments } = share
     if (segment.sizeBytes > 0) share.deletedMs = Math.max(share.deletedMs, segment.lastMs)
@@ -254,7 +254,7 @@ export class LogArchive {
     await this.options.store.remove(segment)
   }
 
-  #enter(segment: Segment): void {
+  #enter(segment: ArchiveSegment): void {
     const share = this.#shareOf(segment.service)
     const segments = share.segments.get(segment.task) ?? []
     share.segments.set(segment.task, segments)
@@ -264,7 +264,7 @@ export class LogArchive {
     this.#count(segment, 1)
   }
 
-  #count({ service, sizeBytes }: Segment, sign: 1 | -1): void {
+  #count({ service, sizeBytes }: ArchiveSegment, sign: 1 | -1): void {
     const bytes = sign * Math.ceil(sizeBytes / blockBytes) * blockBytes
     this.#shareOf(service).usedBytes += bytes
     this.#usedBytes += bytes

@@ -8,7 +8,7 @@ import { messageOf } from '../../../base/errors.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { setImmediate } from '../../../base/timers.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
-import { isTerminal, rank, type TaskState } from '../../../model/tasks/task.js'
+import { isTerminal, type TaskState, taskStateRank } from '../../../model/tasks/task.js'
 import { linesPerTick } from '../../../protocol/contract/insight/log-search.js'
 import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
 import type { Unit } from '../../drivers/driver.js'
@@ -79,7 +79,7 @@ export class LogCollector {
     if (isTerminal(state)) {
       entry.phase = 'ended'
       void this.#readRest(entry)
-    } else if (entry.phase === 'waiting' && rank(state) >= rank('starting')) {
+    } else if (entry.phase === 'waiting' && taskStateRank(state) >= taskStateRank('starting')) {
       entry.phase = 'begun'
       // An engine holds only the newest megabytes, and a stream from it costs little beside a container.
       if (isContainer(entry.task.spec)) this.#follow(entry)

@@ -12,7 +12,7 @@ import {
   type LogFilter,
   type LogLimit,
   linesPerTick,
-  matching,
+  matchingLines,
   searchResultBuffer,
   textTest,
 } from '../../../protocol/contract/insight/log-search.js'
@@ -20,12 +20,12 @@ import type { LogRequest, NodeLine } from '../../../protocol/contract/insight/lo
 import { decodeLines, isNotice } from '../../drivers/task-log.js'
 import type { LogArchive } from './archive.js'
 import type { LogCollector } from './collector.js'
-import { type Extent, extentsOf, type LineSource, linesAfter } from './unarchived-lines.js'
+import { extentsOf, type LineSource, linesAfter, type SegmentExtent } from './unarchived-lines.js'
 
 /** A task that is gone has no source. */
 interface SearchedLog {
   readonly task: string
-  readonly extents: readonly Extent[]
+  readonly extents: readonly SegmentExtent[]
   readonly source: LineSource | undefined
   /** The archive is known to have the task's newest lines. */
   readonly isCurrent: boolean
@@ -109,7 +109,7 @@ function logsOf(
 async function scan(archive: LogArchive, logs: readonly SearchedLog[], filter: LogRequest, found: Found, signal: AbortSignal) {
   const take = async (task: string, lines: AsyncIterable<UnitLogLine>, rank: number): Promise<void> => {
     try {
-      for await (const line of matching(paced(lines, signal), filter)) found.add({ ...line, task }, rank)
+      for await (const line of matchingLines(paced(lines, signal), filter)) found.add({ ...line, task }, rank)
     } catch (error) {
       const text = `[skein] the driver's lines of ${task} are unavailable: ${messageOf(error)}`
       if (!signal.aborted && rank > 0) found.add({ task, stream: 'stderr', at: new Date(), text }, rank)

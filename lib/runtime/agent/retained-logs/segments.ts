@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { parseTaskId } from '../../../model/tasks/task.js'
 import { MemorySegment } from '../../drivers/log-segment.js'
 
-export interface Segment {
+export interface ArchiveSegment {
   readonly service: string
   readonly task: string
   /** Absent in `default`, and for a service that has written nothing here since release 0.7.0. */
@@ -20,12 +20,12 @@ export interface Segment {
 
 export interface SegmentStore {
   /** The segments of earlier processes. Never rejects. */
-  list(): Promise<Segment[]>
-  append(segment: Segment, records: Uint8Array): Promise<void>
+  list(): Promise<ArchiveSegment[]>
+  append(segment: ArchiveSegment, records: Uint8Array): Promise<void>
   /** Empty if the segment is gone. */
-  read(segment: Segment): Promise<Uint8Array>
+  read(segment: ArchiveSegment): Promise<Uint8Array>
   /** Never rejects. */
-  remove(segment: Segment): Promise<void>
+  remove(segment: ArchiveSegment): Promise<void>
   /** How many more bytes all logs together may take. Negative if they must shrink. Never rejects. */
   availableBytes(usedBytes: number): Promise<number>
 }
@@ -37,7 +37,7 @@ const reserveBytesMax = 512 * 1024 * 1024
 const fileTimeSlackMs = 20
 
 export function segmentsInMemory(): SegmentStore {
-  const stored = new Map<Segment, MemorySegment>()
+  const stored = new Map<ArchiveSegment, MemorySegment>()
   return {
     list: async () => [],
     async append(segment, records) {
@@ -56,10 +56,11 @@ export function segmentsInMemory(): SegmentStore {
  * An empty file `SERVICE.NAMESPACEID` names the owner. Earlier releases ignore it.
  */
 export function segmentsOnDisk(dir: string): SegmentStore {
-  const fileOf = ({ service, task, number, firstMs }: Segment): string => join(dir, service, `${task}_${number}_${firstMs}.log`)
-  const ownerFileOf = ({ service, namespaceId }: Segment): string => join(dir, `${service}.${namespaceId}`)
+  const fileOf = ({ service, task, number, firstMs }: ArchiveSegment): string =>
+    join(dir, service, `${task}_${number}_${firstMs}.log`)
+  const ownerFileOf = ({ service, namespaceId }: ArchiveSegment): string => join(dir, `${service}.${namespaceId}`)
   const namesIn = (path: string): Promise<string[]> => readdir(path).catch(() => [])
-  const found = async (service: string, name: string): Promise<Segment[]> => {
+  const found = async (service: string, name: string): Promise<ArchiveSegment[]> => {
     const [, task = '', number, firstMs] = /^(.+)_(\d{1,12})_(-?\d{1,16})\.log$/.exec(name) ?? []
     if (parseTaskId(task)?.service !== service) return []
     const file = await stat(join(dir, service, name)).catch(() => undefined)
@@ -69,7 +70,7 @@ export function segmentsOnDisk(dir: string): SegmentStore {
   }
   return {
     async list() {
-      const segments: Segment[] = []
+      const segments: ArchiveSegment[] = []
       const owners = new Map<string, string>()
       for (const entry of await namesIn(dir)) {
         const [service = '', owner] = entry.split('.')

@@ -4,13 +4,13 @@ import { LogPosition } from '../../../model/tasks/log-position.js'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import { decodeLines, isNotice } from '../../drivers/task-log.js'
 import type { LogArchive } from './archive.js'
-import type { Segment } from './segments.js'
+import type { ArchiveSegment } from './segments.js'
 
 export type LineSource = (options: LogOptions) => AsyncIterable<UnitLogLine>
 
 /** A segment, and the size that it had when a read began. */
-export interface Extent {
-  readonly segment: Segment
+export interface SegmentExtent {
+  readonly segment: ArchiveSegment
   readonly sizeBytes: number
 }
 
@@ -23,14 +23,14 @@ const rememberedLinesMax = 16_384
 /** To find a time, an engine reads all its files. So the newest lines of a large log are tried first. */
 const shortcut = { fromBytes: 2 * 1024 * 1024, lines: 2_000 }
 
-export function extentsOf(segments: readonly Segment[] = []): readonly Extent[] {
+export function extentsOf(segments: readonly ArchiveSegment[] = []): readonly SegmentExtent[] {
   return segments.flatMap((segment) => (segment.sizeBytes === 0 ? [] : [{ segment, sizeBytes: segment.sizeBytes }]))
 }
 
 /** The lines of the source that come after those in the extents of its task. `onGap` is called where the source has lost some. */
 export async function* linesAfter(
   archive: LogArchive,
-  extents: readonly Extent[],
+  extents: readonly SegmentExtent[],
   source: LineSource,
   options: Pick<LogOptions, 'follow' | 'tail' | 'signal'>,
   onGap?: () => void,
@@ -50,7 +50,7 @@ export async function* linesAfter(
 }
 
 /** A tail that reaches beyond the last kept line, with room for lines that are out of order or written meanwhile. */
-async function tailFor(extents: readonly Extent[], source: LineSource, options: LogOptions, sinceMs: number) {
+async function tailFor(extents: readonly SegmentExtent[], source: LineSource, options: LogOptions, sinceMs: number) {
   const retainedBytes = extents.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
   if (options.follow || options.tail !== undefined || retainedBytes < shortcut.fromBytes) return undefined
   for await (const { at } of source({ ...options, tail: shortcut.lines }))
@@ -78,7 +78,7 @@ class Repeats {
   }
 }
 
-async function positionAfter(archive: LogArchive, extents: readonly Extent[]) {
+async function positionAfter(archive: LogArchive, extents: readonly SegmentExtent[]) {
   /** For each stream, the time of its last line and the number of lines with that time. */
   const last = new Map<string, { readonly at: Date; count: number }>()
   let sinceMs: number | undefined

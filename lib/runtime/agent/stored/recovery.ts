@@ -1,14 +1,14 @@
 /** What becomes of stored tasks when the agent starts again. */
 
 import { effectiveHealth } from '../../../model/spec/health.js'
-import { isTerminal, rank, type TaskState } from '../../../model/tasks/task.js'
+import { isTerminal, type TaskState, taskStateRank } from '../../../model/tasks/task.js'
 import { taskStatus } from '../../../model/tasks/task-status.js'
 import { type AssignedTask, reportedStates, type TaskReport } from '../../../protocol/contract/peers/session.js'
 import type { RuntimeDriver, Unit } from '../../drivers/driver.js'
 import { byTask, callDriver, type DriverCaller } from '../driver-calls.js'
 import { assignedOf } from '../task-runner.js'
 import { isStopWanted } from '../task-states.js'
-import type { TaskRow } from './task-db.js'
+import type { StoredTask } from './task-db.js'
 
 const reportable: ReadonlySet<TaskState> = new Set(reportedStates)
 
@@ -33,7 +33,7 @@ function reportableState(state: TaskState): TaskState {
 /** Asks the driver for the units of tasks that may still run. Without `recover`, no unit outlives the peer. */
 export async function recoverWith(
   driver: RuntimeDriver,
-  rows: readonly TaskRow[],
+  rows: readonly StoredTask[],
   node: string,
   caller: DriverCaller,
 ): Promise<ReadonlyMap<string, Unit>> {
@@ -44,14 +44,14 @@ export async function recoverWith(
 }
 
 export function mayRun({ state }: TaskReport): boolean {
-  return rank(state) >= rank('starting') && !isTerminal(state)
+  return taskStateRank(state) >= taskStateRank('starting') && !isTerminal(state)
 }
 
 /**
  * A task's report after a restart; the same object if nothing changed. A task that ran and is gone counts as a failed attempt,
  * because it may have crashed the peer.
  */
-export function afterRestart({ task, report }: TaskRow, unit: Unit | undefined): TaskReport {
+export function afterRestart({ task, report }: StoredTask, unit: Unit | undefined): TaskReport {
   if (!reportable.has(report.state)) return { ...report, state: reportableState(report.state) }
   if (!mayRun(report)) return report
   // A recovered task that was never healthy must still pass its checks.

@@ -22,17 +22,17 @@ import {
   transform,
 } from '../../../base/wire/decode.js'
 import { readTaskReason } from '../../../model/reasons/read-task.js'
-import { rank, taskStates } from '../../../model/tasks/task.js'
+import { taskStateRank, taskStates } from '../../../model/tasks/task.js'
 import { defaultNetwork } from '../../../model/traffic/network.js'
 import type { AssignedTask, TaskReport } from '../../../protocol/contract/peers/session.js'
 
 /** A stored task: its assignment and its last observed state. */
-export interface TaskRow {
+export interface StoredTask {
   readonly task: AssignedTask
   readonly report: TaskReport
 }
 
-interface StoredRow extends TaskRow {
+interface StoredRow extends StoredTask {
   /** The row was written together with a digest, so a missing digest means lost data. */
   readonly isSummed?: boolean
 }
@@ -77,8 +77,8 @@ export class TaskDb {
   }
 
   /** Returns the readable rows and deletes the others. @throws {SkeinError} ERR_SKEIN_STORAGE */
-  async load(): Promise<TaskRow[]> {
-    const rows: TaskRow[] = []
+  async load(): Promise<StoredTask[]> {
+    const rows: StoredTask[] = []
     const unreadable: Write[] = []
     let isSummed = false
     for await (const { key, value } of this.#storage.range(keysUnder(...prefix))) {
@@ -104,7 +104,7 @@ export class TaskDb {
     put = [],
     remove = [],
   }: {
-    readonly put?: readonly TaskRow[]
+    readonly put?: readonly StoredTask[]
     readonly remove?: readonly string[]
   }): Promise<void> {
     if (put.length + remove.length === 0) return
@@ -171,8 +171,8 @@ function rowIn(value: Uint8Array): StoredRow | undefined {
 }
 
 /** Raises the state to at least `starting`, because a later state may be among the lost writes. */
-function asBegun({ task, report }: TaskRow): TaskRow {
-  const isBefore = rank(report.state) < rank('starting')
+function asBegun({ task, report }: StoredTask): StoredTask {
+  const isBefore = taskStateRank(report.state) < taskStateRank('starting')
   return { task, report: isBefore ? { ...report, state: 'starting' } : report }
 }
 

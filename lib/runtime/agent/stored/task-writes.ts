@@ -6,7 +6,7 @@
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import { settlesWithin } from '../../../base/pause.js'
-import { noTaskRows, type TaskRow, type TaskRows } from './task-db.js'
+import { noTaskRows, type StoredTask, type TaskRows } from './task-db.js'
 
 interface TaskWritesOptions {
   readonly db: TaskRows
@@ -36,7 +36,7 @@ export class TaskWrites {
   }
 
   /** Stores a state that leads to a start. @param isCurrent False once the task has a later state, which must not be overwritten. */
-  async putBeforeStart(row: TaskRow, isCurrent: () => boolean): Promise<void> {
+  async putBeforeStart(row: StoredTask, isCurrent: () => boolean): Promise<void> {
     if (this.#hold !== undefined) await this.#hold.promise
     if (isCurrent()) await this.#options.db.write({ put: [row] })
     if (this.#hold !== undefined) await this.#hold.promise

@@ -1,14 +1,14 @@
 /** Finds one gauge in Prometheus's text format, version 0.0.4, or in OpenMetrics text. Pure. */
 import { metricValueMax } from '../../../protocol/contract/peers/usage-rows.js'
 
-export type Gauge = { readonly value: number } | { readonly fault: string }
+export type GaugeReading = { readonly value: number } | { readonly fault: string }
 
 const decimal = /^[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?$/i
 /** No number is longer, and a fault quotes no more. */
 const valueLengthMax = 64
 
 /** Adds up all series of that name, whatever their labels. Other lines are not checked. The time is linear in the text. */
-export function gaugeIn(text: string, name: string): Gauge {
+export function gaugeIn(text: string, name: string): GaugeReading {
   let sum: number | undefined
   for (let at = text.indexOf(name); at >= 0; ) {
     const end = text.indexOf('\n', at)

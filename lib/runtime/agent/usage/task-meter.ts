@@ -2,7 +2,7 @@
 import type { Clock } from '../../../base/clock.js'
 import { warnOfFailure } from '../../../base/user-code.js'
 import { isUnready } from '../../../model/spec/health.js'
-import { addRows, known, type TaskMetrics, type UsageRow } from '../../../model/tasks/usage.js'
+import { addRows, definedFields, type TaskMetrics, type UsageRow } from '../../../model/tasks/usage.js'
 import type { GaugeSource } from '../../../model/traffic/catalog.js'
 import type { TaskUsageRow } from '../../../protocol/contract/peers/usage-rows.js'
 import type { Unit } from '../../drivers/driver.js'
@@ -75,7 +75,7 @@ export class TaskMeter {
       const [{ cpus, memoryBytes }, { metric, metricFault }] = [resources, gauge]
       if ((cpus ?? memoryBytes ?? metric ?? metricFault) === undefined) continue
       const row = isReady
-        ? known({ cpus: sumOf(cpus), memoryBytes: sumOf(memoryBytes), metric: sumOf(metric), metricFault })
+        ? definedFields({ cpus: sumOf(cpus), memoryBytes: sumOf(memoryBytes), metric: sumOf(metric), metricFault })
         : { unready: resources }
       const others = rows.get(service)
       rows.set(service, others === undefined ? row : addRows(others, row))
@@ -96,7 +96,7 @@ export class TaskMeter {
       entry.cpu = seconds === undefined ? undefined : { seconds, atMs }
       // The time falls when a process ends whose parent is outside the task. The rate is then negative, and counts as unknown.
       const cpus = before && seconds !== undefined ? (seconds - before.seconds) / ((atMs - before.atMs) / 1_000) : undefined
-      entry.resources = known({ cpus: amountOf(cpus), memoryBytes: amountOf(usage?.memoryBytes) })
+      entry.resources = definedFields({ cpus: amountOf(cpus), memoryBytes: amountOf(usage?.memoryBytes) })
     } catch (error) {
       if (!unit.isSelfSupervised && !entry.hasFailed) warnOfFailure('unit.usage', error)
       entry.hasFailed = true

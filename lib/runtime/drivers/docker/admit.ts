@@ -3,7 +3,7 @@ import type { EngineInfo } from './engine-watch.js'
 import type { DockerSettings } from './options.js'
 
 /** Throws unless this node may run the task. An engine would drop a limit that it cannot enforce with only a warning. */
-export function admit(
+export function assertCanRunTask(
   { spec: { image, container, limit } }: Assigned,
   info: EngineInfo,
   { allowPrivileged }: DockerSettings,

@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 
 /** What the helper removes for one task. */
-export interface Guarded {
+export interface GuardedResources {
   readonly container: string
   readonly networks: readonly string[]
   readonly dir: string | undefined
@@ -22,7 +22,7 @@ export interface Guarded {
 
 interface GuardFile {
   readonly socket: string
-  readonly tasks: readonly Guarded[]
+  readonly tasks: readonly GuardedResources[]
 }
 
 const fileName = 'guarded.json'
@@ -40,7 +40,7 @@ export async function removeGuarded(driverDir: string): Promise<readonly string[
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return []
     throw new SkeinError('ERR_SKEIN_STORAGE', `${file} cannot be read: ${messageOf(cause)}`, { file }, { cause })
   }
-  const { Engine, ignoring } = await import('./engine.js')
+  const { Engine, ignoreStatuses } = await import('./engine.js')
   const engine = new Engine(listed.socket)
   const removed = await Promise.all(
     listed.tasks.map(async ({ container, dir, isPaused }) => {
@@ -48,11 +48,11 @@ export async function removeGuarded(driverDir: string): Promise<readonly string[
       if (isPaused)
         return await engine
           .call('POST', `/containers/${container}/unpause`)
-          .catch(ignoring(404, 409, 500))
+          .catch(ignoreStatuses(404, 409, 500))
           .then(() => [])
       const request = engine.call('DELETE', `/containers/${container}`, { query: { force: true, v: true } })
       // 409: the helper has survived, and is removing the container.
-      const isRemoved = await request.then(() => true, ignoring(404, 409))
+      const isRemoved = await request.then(() => true, ignoreStatuses(404, 409))
       if (dir !== undefined) await rm(dir, { recursive: true, force: true })
       return isRemoved ? [container] : []
     }),
@@ -61,7 +61,7 @@ export async function removeGuarded(driverDir: string): Promise<readonly string[
   return removed.flat()
 }
 
-/** Reads lines of `[task, Guarded | null]`, each a sign of life. It ignores the signals that a service manager sends to all of a peer's processes. */
+/** Reads lines of `[task, GuardedResources | null]`, each a sign of life. It ignores the signals that a service manager sends to all of a peer's processes. */
 const script = `
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP']) process.on(signal, () => {})
 const tasks = new Map()
@@ -86,7 +86,7 @@ require('node:readline').createInterface({ input: process.stdin }).on('line', (l
 export class ContainerGuard {
   readonly #socket: string
   readonly #dir: string | undefined
-  readonly #tasks = new Map<string, Guarded>()
+  readonly #tasks = new Map<string, GuardedResources>()
   readonly #silenceMs: number
   #helper: ChildProcess | undefined
 
@@ -100,7 +100,7 @@ export class ContainerGuard {
     this.#dir = dir
   }
 
-  watch(task: string, guarded: Guarded): void {
+  watch(task: string, guarded: GuardedResources): void {
     this.#tasks.set(task, guarded)
     if (this.#helper === undefined) this.#spawn()
     else this.#send(task, guarded)
@@ -159,7 +159,7 @@ export class ContainerGuard {
     for (const [task, guarded] of this.#tasks) this.#send(task, guarded)
   }
 
-  #send(task: string, guarded: Guarded | null): void {
+  #send(task: string, guarded: GuardedResources | null): void {
     this.#helper?.stdin?.write(`${JSON.stringify([task, guarded])}\n`)
   }
 }

@@ -10,8 +10,8 @@ import type { Assigned } from '../driver.js'
 import type { LogStore } from '../log-store.js'
 import type { TaskLog } from '../task-log.js'
 import { type Engine, statusOf } from './engine.js'
-import { Follower } from './follower.js'
-import { frames, logLinesOf, type StampedLines, stampedLines, terminalFrames } from './output.js'
+import { LogFollower } from './log-follower.js'
+import { logLinesOf, outputFrames, type StampedLines, stampedLines, terminalFrames } from './output.js'
 
 /** Bounds the copy, of which the log store keeps only the newest megabytes. */
 const copiedLinesMax = 50_000
@@ -32,7 +32,7 @@ export class ContainerLog {
   readonly #task: Assigned
   readonly #logStore: LogStore
   readonly #readable = deferred()
-  readonly #followers = new Set<Follower>()
+  readonly #followers = new Set<LogFollower>()
   #taskLog: TaskLog | undefined
   #isClosed = false
   #isRemoved = false
@@ -112,7 +112,7 @@ export class ContainerLog {
   async *#read(options: LogOptions & { readonly signal: AbortSignal }): AsyncGenerator<StampedLines, void> {
     if (!options.follow) return yield* this.#fromEngine(options)
     const { tail: _, ...untailed } = options
-    const follower = new Follower({
+    const follower = new LogFollower({
       open: (since) => this.#fromEngine(since ? { ...untailed, since } : options),
       canOpen: () => !this.#isClosed,
       wallMs: Date.now,
@@ -140,7 +140,7 @@ export class ContainerLog {
     }
     const path = `/containers/${id}/logs`
     const response = addAbortSignal(signal, await this.#engine.stream('GET', path, { query, signal }))
-    yield* stampedLines(this.#task.spec.container?.tty ? terminalFrames(response) : frames(response))
+    yield* stampedLines(this.#task.spec.container?.tty ? terminalFrames(response) : outputFrames(response))
   }
 
   /** The engine takes the tail before it filters by stream. Returns how many lines of both streams hold `tail` wanted lines. */

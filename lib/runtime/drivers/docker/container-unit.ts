@@ -14,16 +14,16 @@ import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../m
 import { DiskWaits } from '../disk-waits.js'
 import type { Assigned, Unit, UnitEnd, UnitFiles, UnitStreams, UnitUsage } from '../driver.js'
 import type { LogStore } from '../log-store.js'
-import { blamed } from '../probe-failure.js'
-import { type Attachment, attachTo } from './access/attach.js'
+import { classifyExecError } from '../probe-failure.js'
+import { type AttachedStreams, attachTo } from './access/attach.js'
 import { execBackup } from './backup-exec.js'
 import { ContainerLog } from './container-log.js'
 import { containerUsage } from './container-usage.js'
-import { type Engine, ignoring } from './engine.js'
+import { type Engine, ignoreStatuses } from './engine.js'
 import { execIn } from './exec.js'
 import { endedWithHost } from './network/host-end.js'
 import { despitePrunes } from './prunes.js'
-import type { Ending, Run } from './reuse/rules.js'
+import type { ContainerEndReason, ContainerRun } from './reuse/rules.js'
 import { runOf } from './reuse/stopped-container.js'
 import { type EngineStats, statsOf } from './stats.js'
 
@@ -48,13 +48,13 @@ export interface ContainerParts {
   lost(): void
   entered(phase: ContainerPhase): void
   /** What to add to the error of a run. */
-  adviceOn(run: Run): string | undefined
+  adviceOn(run: ContainerRun): string | undefined
   /** Resolves when the task has its container, and no other one is in the way of the start. */
   beforeStart(signal: AbortSignal): Promise<void>
   /** Replaces a container that has not started. */
   recreate(signal: AbortSignal): Promise<void>
   /** Gives up the container with its files and unused networks. Never rejects. */
-  release(ending: Ending): Promise<void>
+  release(ending: ContainerEndReason): Promise<void>
   /** Like `release`, for an engine that is away. The log is copied, and the container removed, when the engine is back. */
   abandon(log: ContainerLog): Promise<void>
 }
@@ -82,12 +82,12 @@ export class ContainerUnit implements Unit {
   #isEngineAway = false
   #isSignalled = false
   #hasExited = false
-  #ending: Ending = 'cancelled'
+  #ending: ContainerEndReason = 'cancelled'
   #forcedAfterMs: number | undefined
   #evictionReason: string | undefined
   #usage: Unit['usage']
   #streams: UnitStreams | undefined
-  readonly #attached = deferred<Attachment | undefined>()
+  readonly #attached = deferred<AttachedStreams | undefined>()
 
   constructor(parts: ContainerParts) {
     this.imageHealth = parts.imageHealth
@@ -180,7 +180,9 @@ export class ContainerUnit implements Unit {
     const { engine, id } = this.#parts
     if (options.backupKey !== undefined)
       return execBackup((...call) => execIn(engine, id, ...call), options.backupKey, command, options)
-    return execIn(engine, id, command, options).catch((cause: unknown) => Promise.reject(blamed(cause, engine.socket, options)))
+    return execIn(engine, id, command, options).catch((cause: unknown) =>
+      Promise.reject(classifyExecError(cause, engine.socket, options)),
+    )
   }
 
   async attach(streams: UnitStreams): Promise<void> {
@@ -220,7 +222,7 @@ export class ContainerUnit implements Unit {
 
   async #start(signal: AbortSignal): Promise<void> {
     const { engine, task, limit, failed } = this.#parts
-    let attachment: Attachment | undefined
+    let attachment: AttachedStreams | undefined
     const unwanted = anySignal([signal, this.#stopping.signal])
     const start = async (attempt: 'first' | 'again'): Promise<void> => {
       attachment?.close()
@@ -258,7 +260,7 @@ export class ContainerUnit implements Unit {
 
   async #kill(signal: string): Promise<void> {
     if (this.#hasExited) return
-    await this.#parts.engine.call('POST', `${this.#path}/kill`, { query: { signal } }).catch(ignoring(404, 409))
+    await this.#parts.engine.call('POST', `${this.#path}/kill`, { query: { signal } }).catch(ignoreStatuses(404, 409))
   }
 
   /** Waits for the container's end, across short outages of the engine. Resolves with undefined if the driver closes first. */
@@ -271,11 +273,11 @@ export class ContainerUnit implements Unit {
         if (lostAtMs === undefined)
           exit = await engine
             .call<{ StatusCode?: number }>('POST', `${this.#path}/wait`, { timeoutMs: Number.POSITIVE_INFINITY })
-            .catch(ignoring(404))
+            .catch(ignoreStatuses(404))
         // A starting engine accepts connections long before it responds.
         const deadline =
           lostAtMs === undefined ? {} : { timeoutMs: Math.max(1_000, lostAtMs + containerWaitMs - performance.now()) }
-        const found = await engine.read<Inspected>(`${this.#path}/json`, deadline).catch(ignoring(404))
+        const found = await engine.read<Inspected>(`${this.#path}/json`, deadline).catch(ignoreStatuses(404))
         // A prune may remove the container of a job right after its success.
         if (found === undefined && exit?.StatusCode === 0) return { code: 0 }
         if (found === undefined) return { code: killedCode, why: 'its container was removed from the engine' }

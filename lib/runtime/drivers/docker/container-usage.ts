@@ -1,6 +1,6 @@
 /** Measures containers by the files of their cgroups. Where the peer cannot read those, it asks the engine, at a slow pace. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { known } from '../../../model/tasks/usage.js'
+import { definedFields } from '../../../model/tasks/usage.js'
 import type { UnitUsage } from '../driver.js'
 import { numberAfter, readSmallFile } from '../small-file.js'
 import type { Engine } from './engine.js'
@@ -22,7 +22,7 @@ export function cgroupReader(id: string, pid: number, read: Read = readSmallFile
   const dirOf = cgroupDirs(id, pid, read)
   const numberIn = (path: string): number | undefined => numberAfter('', ` ${read(path) ?? ''}`)
   const usage = (cpuSeconds: number | undefined, bytes: number | undefined, cacheBytes = 0): UnitUsage =>
-    known({ cpuSeconds, memoryBytes: bytes && Math.max(0, bytes - cacheBytes) })
+    definedFields({ cpuSeconds, memoryBytes: bytes && Math.max(0, bytes - cacheBytes) })
   const [cpu, memory, unified] = [dirOf('cpuacct'), dirOf('memory'), dirOf('')]
   if (cpu !== undefined && memory !== undefined)
     return () => {

@@ -1,7 +1,7 @@
 /** Checks a copy of sent files while tasks may write it. The leader lets tasks leave a lost node only with an unchanged copy. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isMeantForData } from '../../files/merge.js'
-import { type CopyLocation, type CopyState, isUnchanged, stateOf } from './files-copy.js'
+import { type CopyLocation, type FilesCopyState, isUnchanged, stateOf } from './files-copy.js'
 
 export interface WatchedCopy {
   /** The path as the stack file has it. */
@@ -17,7 +17,7 @@ const pause = { minMs: 2_000, factor: 50, maxMs: 60_000 }
 
 /** Resolves when the leader knows that the copy holds data, or at the abort. Never rejects. */
 export async function watchCopy({ source, open, report }: WatchedCopy, signal: AbortSignal): Promise<void> {
-  let [state, isData, reported]: [CopyState?, boolean?, boolean?] = []
+  let [state, isData, reported]: [FilesCopyState?, boolean?, boolean?] = []
   for (let pauseMs = pause.minMs; reported !== true; ) {
     await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted
     if (signal.aborted) return

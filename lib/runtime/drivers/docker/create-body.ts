@@ -7,10 +7,10 @@ import type { HealthCheck } from '../../../model/spec/health.js'
 import { type Scoped, scopeOf } from '../../../model/tenants/scope.js'
 import type { NetworkBridge } from '../container-names.js'
 import type { Assigned } from '../driver.js'
-import { label, namespaceLabels } from './labels.js'
+import { dockerLabels, namespaceLabels } from './labels.js'
 
 /** A network of the engine that a container joins. */
-export interface Attachment {
+export interface NetworkAttachment {
   /** The engine's id of the network. */
   readonly id: string
   readonly name: string
@@ -24,14 +24,14 @@ export interface Attachment {
 }
 
 /** What the driver has prepared for a container. */
-export interface ContainerSetting {
+export interface ContainerSetup {
   readonly node: string
   readonly image: string
   readonly mounts: readonly Dockerode.MountSettings[]
   readonly binds?: readonly string[]
   readonly tmpfs?: Readonly<Record<string, string>>
   /** API 1.41 takes one network at creation. The others are connected before the start. */
-  readonly network: Attachment | undefined
+  readonly network: NetworkAttachment | undefined
   /** The peer cannot reach container addresses, so the engine forwards every port from loopback. */
   readonly forwardsPorts: boolean
   /** These replace the task's own DNS settings. */
@@ -88,7 +88,7 @@ export function aliasesOf({ service, serviceName = service, spec }: NetworkUser,
   return [...names].flatMap((name) => [name, `tasks.${name}`])
 }
 
-export function endpointOf({ id, aliases, address, interfaceName }: Attachment): Dockerode.EndpointSettings {
+export function endpointOf({ id, aliases, address, interfaceName }: NetworkAttachment): Dockerode.EndpointSettings {
   return {
     NetworkID: id,
     Aliases: [...aliases],
@@ -97,7 +97,7 @@ export function endpointOf({ id, aliases, address, interfaceName }: Attachment):
   }
 }
 
-export function createBody(task: Assigned, around: ContainerSetting) {
+export function createBody(task: Assigned, around: ContainerSetup) {
   const { id, service, serviceName = service, slot, spec } = task
   const { container = {} } = spec
   const { network } = around
@@ -121,13 +121,13 @@ export function createBody(task: Assigned, around: ContainerSetting) {
     Labels: {
       ...container.labels,
       ...namespaceLabels(spec),
-      [label.node]: around.node,
-      [label.service]: service,
-      [label.serviceName]: serviceName,
-      [label.task]: id,
-      [label.taskName]: `${serviceName}.${slot}`,
-      [label.container]: containerName(task),
-      ...(around.retained && { [label.key]: around.retained.key, [label.slot]: String(around.retained.slot) }),
+      [dockerLabels.node]: around.node,
+      [dockerLabels.service]: service,
+      [dockerLabels.serviceName]: serviceName,
+      [dockerLabels.task]: id,
+      [dockerLabels.taskName]: `${serviceName}.${slot}`,
+      [dockerLabels.container]: containerName(task),
+      ...(around.retained && { [dockerLabels.key]: around.retained.key, [dockerLabels.slot]: String(around.retained.slot) }),
     },
     ExposedPorts: Object.fromEntries(Object.keys(portBindings(spec, around)).map((port) => [port, {}])),
     HostConfig: hostConfig(task, around),
@@ -135,7 +135,7 @@ export function createBody(task: Assigned, around: ContainerSetting) {
   }
 }
 
-function hostConfig(task: Assigned, around: ContainerSetting) {
+function hostConfig(task: Assigned, around: ContainerSetup) {
   const { spec, genericIds } = task
   const { container = {}, limit } = spec
   return {
@@ -188,7 +188,7 @@ function deviceRequests(cdiDevices: readonly string[] = [], gpus: readonly strin
 }
 
 /** A task's port has `published` only in host mode. The peer itself listens on the other published ports. */
-function portBindings({ ports = [], container }: Assigned['spec'], { forwardsPorts }: ContainerSetting) {
+function portBindings({ ports = [], container }: Assigned['spec'], { forwardsPorts }: ContainerSetup) {
   const bindings: Record<string, { HostIp: string; HostPort: string }[]> = {}
   for (const { target, protocol, published, address = '' } of container?.networkMode === undefined ? ports : []) {
     const key = `${target}/${protocol}`
@@ -214,7 +214,7 @@ function deviceOf(device: string): Dockerode.DeviceMapping {
 }
 
 /** Bounds `json-file`, which by default grows until the disk is full. */
-function logConfig(driver: string, options: object | undefined, { bytesMax, filesMax, isLeftToEngine }: ContainerSetting['log']) {
+function logConfig(driver: string, options: object | undefined, { bytesMax, filesMax, isLeftToEngine }: ContainerSetup['log']) {
   const bounds = driver === 'json-file' && !isLeftToEngine && { 'max-size': String(bytesMax), 'max-file': String(filesMax) }
   return { Type: driver, Config: { ...bounds, ...options } }
 }

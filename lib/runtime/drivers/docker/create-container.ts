@@ -1,17 +1,17 @@
 /** Creates and finds a task's container by its name. */
 import type Dockerode from 'dockerode'
 import type { Assigned } from '../driver.js'
-import { type ContainerSetting, containerName, createBody } from './create-body.js'
-import { type Engine, ignoring, statusOf } from './engine.js'
+import { type ContainerSetup, containerName, createBody } from './create-body.js'
+import { type Engine, ignoreStatuses, statusOf } from './engine.js'
 import { engineTimeoutMs } from './engine-watch.js'
 import { isMark } from './images/image-marks.js'
-import { label, ofNode } from './labels.js'
+import { dockerLabels, ofNode } from './labels.js'
 
 /** Resolves with the container's id. @param remove Removes a container that this node has created for the task before. */
 export async function createContainer(
   engine: Engine,
   task: Assigned,
-  around: ContainerSetting,
+  around: ContainerSetup,
   remove: (id: string) => Promise<void>,
 ): Promise<string> {
   const name = containerName(task)
@@ -40,13 +40,13 @@ export async function ownContainer(
   name: string,
 ): Promise<Dockerode.ContainerInspectInfo | undefined> {
   const path = `/containers/${name}/json`
-  const found = await engine.read<Dockerode.ContainerInspectInfo>(path, { timeoutMs: engineTimeoutMs }).catch(ignoring(404))
-  return found?.Config.Labels?.[label.node] === node ? found : undefined
+  const found = await engine.read<Dockerode.ContainerInspectInfo>(path, { timeoutMs: engineTimeoutMs }).catch(ignoreStatuses(404))
+  return found?.Config.Labels?.[dockerLabels.node] === node ? found : undefined
 }
 
 /** The containers that a node has created, including stopped ones. */
 export async function ownContainers(engine: Engine, node: string): Promise<readonly Dockerode.ContainerInfo[]> {
   const query = { all: true, filters: ofNode(node) }
   const listed = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })
-  return listed.filter(({ Names, Labels }) => Names.includes(`/${Labels[label.container]}`))
+  return listed.filter(({ Names, Labels }) => Names.includes(`/${Labels[dockerLabels.container]}`))
 }

@@ -11,40 +11,40 @@ import type { RetentionUpdate } from '../../../model/stacks/container-reuse.js'
 import { type Scoped, withoutScopes } from '../../../model/tenants/scope.js'
 import type { Assigned, DriverDescription, DriverHost, KeptLog, Unit } from '../driver.js'
 import { LogStore } from '../log-store.js'
-import { admit } from './admit.js'
+import { assertCanRunTask } from './admit.js'
 import { ContainerGuard } from './container-guard.js'
 import { ContainerLog } from './container-log.js'
 import { ContainerUnit } from './container-unit.js'
 import {
-  type Attachment,
-  type ContainerSetting,
+  type ContainerSetup,
   containerName,
   endpointOf,
   type ImageConfig,
   imageHealthOf,
+  type NetworkAttachment,
   type NetworkUser,
 } from './create-body.js'
 import { createContainer } from './create-container.js'
 import type { DockerData } from './data/docker-data.js'
-import { Holders } from './data/holders.js'
+import { HolderContainers } from './data/holders.js'
 import { EngineDisk } from './disk/engine-disk.js'
-import { Engine, ignoring } from './engine.js'
+import { Engine, ignoreStatuses } from './engine.js'
 import { type EngineInfo, EngineWatch, engineTimeoutMs, hidesBridges } from './engine-watch.js'
-import { HostCheck } from './host/host-check.js'
+import { HostChecker } from './host/host-check.js'
 import { isProbe } from './host/probe.js'
 import type { DockerStore } from './images/image-store.js'
-import { label } from './labels.js'
+import { dockerLabels } from './labels.js'
 import { LogBounds, leavesSizeOpen } from './log-bounds.js'
+import { ContainerDns, type ContainerDnsConfig } from './network/container-dns.js'
 import { DefaultBridge, defaultBridgeName } from './network/default-bridge.js'
-import { Names, type Naming } from './network/names.js'
-import { Networks } from './network/networks.js'
+import { BridgeNetworks } from './network/networks.js'
 import type { DockerSettings } from './options.js'
-import { Pauses } from './pauses.js'
+import { PausedContainers } from './pauses.js'
 import { PayloadFiles, type WrittenFiles } from './payload-files.js'
 import { despitePrunes } from './prunes.js'
 import { RetainedContainers } from './reuse/retained-containers.js'
-import type { Ending } from './reuse/rules.js'
-import { createFolders, reconnect } from './reuse/stopped-container.js'
+import type { ContainerEndReason } from './reuse/rules.js'
+import { createFolders, reconnectNetworks } from './reuse/stopped-container.js'
 import { SentFiles } from './sent-files.js'
 import { TaskData } from './task-data.js'
 import { removeContainer } from './volume-mounts.js'
@@ -61,27 +61,27 @@ interface Made {
   afterMs?: number | undefined
 }
 
-interface Plan extends ContainerSetting {
-  readonly networks: readonly Attachment[]
+interface Plan extends ContainerSetup {
+  readonly networks: readonly NetworkAttachment[]
 }
 
 /** The driver for one start of one peer. */
 export class DockerDriver {
   readonly disk: EngineDisk
   readonly data: TaskData
-  readonly holders: Holders
+  readonly holders: HolderContainers
   readonly retained: RetainedContainers
   readonly #settings: DockerSettings
   readonly #host: DriverHost
   readonly #engine: Engine
   readonly #store: DockerStore
   readonly #watch: EngineWatch
-  readonly #networks: Networks
+  readonly #networks: BridgeNetworks
   readonly #defaultBridge: DefaultBridge
-  readonly #names: Names
+  readonly #names: ContainerDns
   readonly #files: PayloadFiles
   readonly #guard: ContainerGuard
-  readonly #hostCheck: HostCheck
+  readonly #hostCheck: HostChecker
   readonly #dir: string | undefined
   readonly #logStore: LogStore
   readonly #sent: SentFiles
@@ -97,7 +97,7 @@ export class DockerDriver {
   #hasLeftovers = false
   /** A container has lost its connection to the engine since the last ping. */
   #wasLost = false
-  readonly #pauses: Pauses
+  readonly #pauses: PausedContainers
   #transfers: Promise<DockerData> | undefined
 
   constructor(settings: DockerSettings, store: DockerStore, host: DriverHost) {
@@ -107,13 +107,15 @@ export class DockerDriver {
     this.#engine = new Engine(settings.socket)
     this.#watch = new EngineWatch(this.#engine, (hasChanged) => this.#checked(hasChanged))
     this.retained = new RetainedContainers({ ...host, engine: this.#engine, copyLog: (task) => this.#copyLog(task) })
-    this.#networks = new Networks(this.#engine, host.node, settings.pools, host.routes, () => this.retained.ledger.networks())
+    this.#networks = new BridgeNetworks(this.#engine, host.node, settings.pools, host.routes, () =>
+      this.retained.ledger.networks(),
+    )
     this.#defaultBridge = new DefaultBridge(this.#engine, host.node)
-    this.#names = new Names(host)
+    this.#names = new ContainerDns(host)
     this.#files = new PayloadFiles(settings.secretsDir, host.node)
     this.#guard = new ContainerGuard(settings.socket, host.dir)
-    this.#pauses = new Pauses(this.#guard)
-    this.#hostCheck = new HostCheck({
+    this.#pauses = new PausedContainers(this.#guard)
+    this.#hostCheck = new HostChecker({
       ...host,
       engine: this.#engine,
       statusChanged: () => host.statusChanged(),
@@ -130,7 +132,7 @@ export class DockerDriver {
       isWanted: (task) => this.#tasks.has(task),
       lastTaskOf: (container) => this.retained.ledger.get(container)?.task,
     })
-    this.holders = new Holders(this.#engine, host.node, this.#tasks)
+    this.holders = new HolderContainers(this.#engine, host.node, this.#tasks)
     this.#sent = new SentFiles({ ...host, engine: this.#engine, cluster: () => store.host.cluster })
     const root = () => this.#watch.info?.DockerRootDir
     const peek = async (volumes: readonly string[], signal: AbortSignal) => (await this.transfers()).peek(volumes, signal)
@@ -188,7 +190,7 @@ export class DockerDriver {
     const user = { id: build, service: 'build', spec: { ...owner, networks } }
     try {
       const joined = await this.#names.join(user, await this.#networks.join(user), await this.#ready())
-      await work((joined.networks[0] as Attachment).name)
+      await work((joined.networks[0] as NetworkAttachment).name)
     } finally {
       await this.#tracked(this.#leave(user))
     }
@@ -235,8 +237,8 @@ export class DockerDriver {
         const found = await this.retained.findStarted(task)
         if (found === undefined) continue
         // The last peer died while it took a copy. Its guard may be resuming the container too.
-        if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false).catch(ignoring(409, 500))
-        const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
+        if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false).catch(ignoreStatuses(409, 500))
+        const imageHealth = await this.#imageHealth(found.Image).catch(ignoreStatuses(404))
         await this.data.adopt(task, found)
         this.#sent.adopt(task, found.Image, found.Id)
         this.#tasks.add(task.id)
@@ -319,7 +321,7 @@ export class DockerDriver {
   async #assemble(task: Assigned, made: Made, signal: AbortSignal): Promise<HealthCheck | undefined> {
     await this.disk.awaitFreeSpace(task, signal)
     const info = await this.#ready()
-    admit(task, info, this.#settings)
+    assertCanRunTask(task, info, this.#settings)
     const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
     const { Mounts, Binds, Tmpfs } = await this.data.mountsOf(task, imageInfo.Config?.Volumes, signal)
     const sent = await this.#sent.mountsOf(task, image, signal)
@@ -368,7 +370,7 @@ export class DockerDriver {
     if (unused !== undefined) await this.#remove(unused, task.id)
     made.files &&= await this.#files.moveInto(task.id, made.files, found)
     await this.#names.keepServers(task, found.HostConfig.Dns ?? [], plan.dnsServers)
-    await reconnect(this.#engine, found, plan.networks)
+    await reconnectNetworks(this.#engine, found, plan.networks)
     await createFolders(this.#engine, found, plan, task.id, signal)
   }
 
@@ -381,14 +383,14 @@ export class DockerDriver {
   }
 
   /** The default bridge has no aliases, so it is used only if the node serves names there. */
-  async #join(task: Assigned, info: EngineInfo, mayShare: boolean): Promise<Naming> {
+  async #join(task: Assigned, info: EngineInfo, mayShare: boolean): Promise<ContainerDnsConfig> {
     const shared = mayShare && !hidesBridges(info) ? await this.#defaultBridge.attachmentOf(task) : undefined
     const naming = shared && (await this.#names.join(task, [shared], info))
     return naming?.dnsServers === undefined ? await this.#names.join(task, await this.#networks.join(task), info) : naming
   }
 
   /** A container that has outlived the peer is adopted even if its names cannot be served. */
-  async #rejoin(task: Assigned, { HostConfig }: Dockerode.ContainerInspectInfo): Promise<readonly Attachment[]> {
+  async #rejoin(task: Assigned, { HostConfig }: Dockerode.ContainerInspectInfo): Promise<readonly NetworkAttachment[]> {
     try {
       const info = this.#watch.info ?? (await this.#ready())
       const { networks, dnsServers } = await this.#join(task, info, HostConfig.NetworkMode === defaultBridgeName)
@@ -416,7 +418,7 @@ export class DockerDriver {
     return imageHealthOf((await this.#engine.read<{ Config: ImageConfig | null }>(`/images/${image}/json`)).Config ?? {})
   }
 
-  async #create(task: Assigned, around: ContainerSetting, signal: AbortSignal): Promise<string> {
+  async #create(task: Assigned, around: ContainerSetup, signal: AbortSignal): Promise<string> {
     const remove = (id: string) => this.#remove(id, task.id)
     const vacate = async (id: string) => ((await this.retained.vacate(containerName(task))) ? undefined : await remove(id))
     const create = async (bounds: 'own' | 'engine'): Promise<string> => {
@@ -477,14 +479,14 @@ export class DockerDriver {
     return unit
   }
 
-  async #release(task: Assigned, container: string | undefined, ending?: Ending): Promise<void> {
+  async #release(task: Assigned, container: string | undefined, ending?: ContainerEndReason): Promise<void> {
     await this.#files.remove(task).catch((error: unknown) => this.#sweepLater(error))
     await this.#discard(task, container, ending)
     this.#tasks.delete(task.id)
     await this.#leave(task)
   }
 
-  async #discard(task: Assigned, container: string | undefined, ending: Ending | undefined): Promise<void> {
+  async #discard(task: Assigned, container: string | undefined, ending: ContainerEndReason | undefined): Promise<void> {
     const later = (error: unknown): void => this.#sweepLater(error)
     this.disk.release(task.id)
     await this.#sent.release(task, container, async () => {
@@ -539,7 +541,7 @@ export class DockerDriver {
     try {
       await this.#files.keepOnly(this.#tasks).catch(later)
       if (this.#watch.info === undefined) return later(this.#watch.status.trouble)
-      const left = (await this.retained.listOthers()).filter(({ Labels }) => !this.#tasks.has(Labels[label.task] ?? ''))
+      const left = (await this.retained.listOthers()).filter(({ Labels }) => !this.#tasks.has(Labels[dockerLabels.task] ?? ''))
       await Promise.all([this.retained.sweep().catch(later), ...left.map((container) => this.#retire(container).catch(later))])
       await this.#networks.prune()
       await this.#sent.sweep()
@@ -550,8 +552,8 @@ export class DockerDriver {
 
   /** A leftover that still runs gets its stop signal and grace period, which the engine has stored. */
   async #retire({ Id, State, Labels }: Dockerode.ContainerInfo): Promise<void> {
-    if (State === 'running') await this.#engine.call('POST', `/containers/${Id}/stop`).catch(ignoring(404))
-    const task = Labels[label.task] ?? ''
+    if (State === 'running') await this.#engine.call('POST', `/containers/${Id}/stop`).catch(ignoreStatuses(404))
+    const task = Labels[dockerLabels.task] ?? ''
     await this.#copyLog(task)
     await this.#dispose(Id, task)
   }

@@ -55,7 +55,7 @@ const requestTimeoutMs = 120_000
 const successes = [200, 201, 204, 304]
 
 /** Picks the API version. An engine that has dropped all known versions gets its oldest. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function negotiate({ Version, ApiVersion, MinAPIVersion = '1.0' }: EngineVersion): string {
+export function negotiateApiVersion({ Version, ApiVersion, MinAPIVersion = '1.0' }: EngineVersion): string {
   if (minorOf(ApiVersion) >= oldestMinor)
     return `1.${Math.max(minorOf(MinAPIVersion), Math.min(minorOf(ApiVersion), newestMinor))}`
   const message = `the ${driverPhrases.engineTooOld}: ${Version} has API ${ApiVersion}, and skein needs 1.${oldestMinor}; install Docker 20.10 or later`
@@ -76,7 +76,7 @@ export function statusOf(error: unknown): number | undefined {
 }
 
 /** For `catch`: treats the given rejections as success. */
-export function ignoring(...statuses: readonly number[]): (error: unknown) => undefined {
+export function ignoreStatuses(...statuses: readonly number[]): (error: unknown) => undefined {
   return (error) => {
     if (!statuses.includes(statusOf(error) ?? 0)) throw error
     return undefined
@@ -98,7 +98,7 @@ export class Engine {
   /** Asks for the engine's version and negotiates again, because the engine may have been upgraded. */
   async greet(timeoutMs: number): Promise<string> {
     const version = await this.read<EngineVersion>('/version', { timeoutMs })
-    this.#api = negotiate(version)
+    this.#api = negotiateApiVersion(version)
     this.#version = version
     return `${isPodman(version) ? 'Podman' : 'Docker'} ${version.Version}, API ${this.#api}`
   }

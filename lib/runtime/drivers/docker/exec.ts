@@ -10,7 +10,7 @@ import { guardInput } from '../input-guard.js'
 import { readAhead } from '../read-ahead.js'
 import type { Engine } from './engine.js'
 import { execKiller, killExec, type MarkedExec, markVariable } from './kill-exec.js'
-import { frames } from './output.js'
+import { outputFrames } from './output.js'
 
 /** The engine may record the exit code a moment after the output ends. */
 const exitPollMs = 50
@@ -155,7 +155,7 @@ async function attend(
     engine.call('POST', `/exec/${Id}/resize`, { query: { h: rows, w: columns }, signal }).catch(() => {})
   // Engines before API 1.42 ignore ConsoleSize.
   void Promise.resolve(terminal && resize(terminal))
-    .then(() => input && feed(socket, input, resize, terminal))
+    .then(() => input && feedInput(socket, input, resize, terminal))
     .catch((error: Error) => socket.destroy(error))
   const isRunning = async (signal: AbortSignal): Promise<boolean> =>
     (await engine.read<Dockerode.ExecInspectInfo>(`/exec/${Id}/json`, { signal })).Running
@@ -174,7 +174,7 @@ export async function copyOutput(
   isRunning: (signal: AbortSignal) => Promise<boolean>,
 ): Promise<void> {
   const chunks = readAhead(outputOf(socket), isRunning)
-  if (terminal === undefined) for await (const { stream, data } of frames(chunks)) await onOutput?.(stream, data)
+  if (terminal === undefined) for await (const { stream, data } of outputFrames(chunks)) await onOutput?.(stream, data)
   else for await (const data of chunks) await onOutput?.('stdout', data)
 }
 
@@ -202,7 +202,7 @@ async function* outputOf(socket: Duplex): AsyncGenerator<Buffer, void> {
   }
 }
 
-export async function feed(
+export async function feedInput(
   socket: Duplex,
   input: NonNullable<ExecOptions['input']>,
   resize: (size: TerminalSize) => Promise<unknown>,

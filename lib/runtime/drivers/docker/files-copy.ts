@@ -6,11 +6,11 @@ import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { filesLimits } from '../../../model/data/files.js'
-import { isSame, type Listing, pathsToInspect, planMerge, type Shape } from '../../files/merge.js'
+import { type FileListing, type FileState, isSame, pathsToInspect, planMerge } from '../../files/merge.js'
 import { parentOf, readSent, rootName, senderPath, stateFile } from '../../files/sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from '../../files/tar.js'
 import { type ReadEntry, readTar } from '../../files/tar-reader.js'
-import { type Engine, ignoring } from './engine.js'
+import { type Engine, ignoreStatuses } from './engine.js'
 
 /** A container that has the volume at `at`. It need not run. */
 export interface CopyLocation {
@@ -20,20 +20,20 @@ export interface CopyLocation {
   readonly signal?: AbortSignal
 }
 
-export interface CopyState {
+export interface FilesCopyState {
   /** Counts the writes. They alternate between two files, so that a full disk or a crash leaves the earlier state. */
   readonly serial: number
   /** Absent while a merge is under way. */
   readonly digest?: string
-  readonly base: readonly (readonly [string, Shape])[]
+  readonly base: readonly (readonly [string, FileState])[]
   readonly pending: readonly string[]
 }
 
-const noState: CopyState = { serial: 0, base: [], pending: [] }
+const noState: FilesCopyState = { serial: 0, base: [], pending: [] }
 /** A copy that tasks have made larger than this is not read as a whole. */
 const listingLimit = { bytes: 2 * filesLimits.mount.bytesMax, entries: 2 * filesLimits.mount.entriesMax }
 
-export async function stateOf(location: CopyLocation): Promise<CopyState> {
+export async function stateOf(location: CopyLocation): Promise<FilesCopyState> {
   let newest = noState
   for (const serial of [0, 1]) {
     for await (const { content } of entriesAt(location, stateFile(serial))) {
@@ -50,11 +50,11 @@ export async function stateOf(location: CopyLocation): Promise<CopyState> {
  */
 export async function mergeInto(
   location: CopyLocation,
-  state: CopyState,
+  state: FilesCopyState,
   version: { readonly name: string; readonly digest: string; readonly archive: () => AsyncIterable<Uint8Array> },
 ): Promise<readonly string[]> {
   const entries = () => readSent(version.archive(), version.name, filesLimits.mount)
-  const next = new Map<string, Shape>()
+  const next = new Map<string, FileState>()
   for await (const entry of entries()) next.set(entry.path, await shapeOf(entry))
   const [base, pending] = [new Map(state.base), new Set(state.pending)]
   const merge = planMerge({ base, next, pending, ...(await listCopy(location, base, next, pending)) })
@@ -77,7 +77,7 @@ export async function mergeInto(
 }
 
 /** Whether the copy holds exactly what skein has put there. Stops at the first difference. */
-export async function isUnchanged(location: CopyLocation, state?: CopyState): Promise<boolean> {
+export async function isUnchanged(location: CopyLocation, state?: FilesCopyState): Promise<boolean> {
   const { digest, base: listed } = state ?? (await stateOf(location))
   const base = new Map(listed)
   let count = 0
@@ -88,18 +88,18 @@ export async function isUnchanged(location: CopyLocation, state?: CopyState): Pr
   return digest !== undefined && count === base.size
 }
 
-export async function rootTypeOf(location: CopyLocation): Promise<Shape['type'] | undefined> {
+export async function rootTypeOf(location: CopyLocation): Promise<FileState['type'] | undefined> {
   for await (const { type } of entriesAt(location, rootName)) return type
   return undefined
 }
 
 async function listCopy(
   location: CopyLocation,
-  base: Listing,
-  next: Listing,
+  base: FileListing,
+  next: FileListing,
   pending: ReadonlySet<string>,
-): Promise<{ readonly now: Listing; readonly isComplete: boolean }> {
-  const seen = new Map<string, Shape>()
+): Promise<{ readonly now: FileListing; readonly isComplete: boolean }> {
+  const seen = new Map<string, FileState>()
   let [bytes, isComplete] = [0, true]
   for await (const entry of entriesAt(location, rootName)) {
     seen.set(entry.path, await shapeOf(entry, [base, next]))
@@ -122,7 +122,7 @@ async function listCopy(
 }
 
 /** @param known A file is read only if it has the size that one of these listings expects. */
-async function shapeOf(entry: ReadEntry, known?: readonly Listing[]): Promise<Shape> {
+async function shapeOf(entry: ReadEntry, known?: readonly FileListing[]): Promise<FileState> {
   const { path, type, mode, uid, gid, link, sizeBytes, content } = entry
   if (type !== 'file') return { type, content: link, mode, uid, gid }
   const hash = createHash('sha256')
@@ -134,7 +134,7 @@ async function shapeOf(entry: ReadEntry, known?: readonly Listing[]): Promise<Sh
 /** The entry at a path and those below it. Nothing if the path does not exist. */
 async function* entriesAt({ engine, container, at, signal }: CopyLocation, path: string): AsyncGenerator<ReadEntry, void> {
   const query = { path: `${at}/${Buffer.from(path, 'latin1').toString()}` }
-  const response = await engine.stream('GET', `/containers/${container}/archive`, { query, signal }).catch(ignoring(404))
+  const response = await engine.stream('GET', `/containers/${container}/archive`, { query, signal }).catch(ignoreStatuses(404))
   if (response === undefined) return
   try {
     yield* readTar(response)
@@ -162,20 +162,20 @@ async function put({ engine, container, at, signal }: CopyLocation, entries: Asy
  */
 async function remove(location: CopyLocation, path: string): Promise<void> {
   const entry = { path, type: 'hard-link', link: 'nothing', mode: 0, sizeBytes: 0, modifiedMs: 0 } as const
-  await put(location, [headerOf(entry)]).catch(ignoring(404, 500))
+  await put(location, [headerOf(entry)]).catch(ignoreStatuses(404, 500))
   for await (const _entry of entriesAt(location, path)) throw new Error(`the engine did not remove ${senderPath(path)}`)
 }
 
-async function writeState(location: CopyLocation, state: CopyState): Promise<void> {
+async function writeState(location: CopyLocation, state: FilesCopyState): Promise<void> {
   const data = Buffer.from(JSON.stringify(state))
   const header = headerOf({ path: stateFile(state.serial), type: 'file', mode: 0o600, sizeBytes: data.length, modifiedMs: 0 })
   await put(location, [header, data, paddingOf(data.length)])
 }
 
 /** Undefined for a file whose write was cut off. */
-function parseState(text: string): CopyState | undefined {
+function parseState(text: string): FilesCopyState | undefined {
   try {
-    const state = JSON.parse(text) as CopyState
+    const state = JSON.parse(text) as FilesCopyState
     return Number.isSafeInteger(state.serial) && Array.isArray(state.base) && Array.isArray(state.pending) ? state : undefined
   } catch {
     return undefined

@@ -6,8 +6,8 @@ import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { isOnNodeDisk, isPath } from '../../../model/data/volume.js'
 import type { DataInspection, EngineStoreHost } from '../engine-store.js'
-import { type Engine, type EngineVersion, ignoring } from './engine.js'
-import { label, volumeLabel } from './labels.js'
+import { type Engine, type EngineVersion, ignoreStatuses } from './engine.js'
+import { dockerLabels, volumeLabel } from './labels.js'
 
 type Inspected = Dockerode.VolumeInspectInfo & { readonly CreatedAt?: string }
 type Inspection = Omit<DataInspection, 'writers'>
@@ -24,7 +24,7 @@ export async function inspectData(
   signal: AbortSignal,
 ): Promise<readonly DataInspection[]> {
   const running = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { signal })
-  const foreign = running.filter(({ Labels }) => Labels?.[label.node] !== node)
+  const foreign = running.filter(({ Labels }) => Labels?.[dockerLabels.node] !== node)
   const inspections = sources.map(async (source) => {
     const inspection = await (isPath(source)
       ? inspectPath(engine, source, signal)
@@ -48,7 +48,7 @@ function serviceOf({ Labels }: Dockerode.ContainerInfo): string | readonly never
 }
 
 async function inspectVolume(engine: Engine, name: string, cluster: string, signal: AbortSignal): Promise<Inspection> {
-  const volume = await engine.read<Inspected>(`/volumes/${encodeURIComponent(name)}`, { signal }).catch(ignoring(404))
+  const volume = await engine.read<Inspected>(`/volumes/${encodeURIComponent(name)}`, { signal }).catch(ignoreStatuses(404))
   if (volume === undefined) return missing
   if (!isOnNodeDisk({ driver: volume.Driver, driverOptions: volume.Options ?? {} })) return unknown
   // Only root may look into the engine's directory.

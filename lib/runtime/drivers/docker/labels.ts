@@ -3,7 +3,7 @@ import { clusterLabel } from '../../../model/data/volume.js'
 import type { InNamespace } from '../../../model/tenants/namespace.js'
 
 /** The labels by which a peer recognises its containers and networks. It touches nothing that lacks its node's id. */
-export const label = {
+export const dockerLabels = {
   node: 'skein.node.id',
   service: 'skein.service.id',
   serviceName: 'skein.service.name',
@@ -24,12 +24,12 @@ export const label = {
 } as const
 
 export function namespaceLabels({ namespace }: InNamespace): Readonly<Record<string, string>> {
-  return namespace === undefined ? {} : { [label.namespace]: namespace }
+  return namespace === undefined ? {} : { [dockerLabels.namespace]: namespace }
 }
 
 /** The `filters` parameter that lists one node's objects. */
 export function ofNode(node: string): string {
-  return JSON.stringify({ label: [`${label.node}=${node}`] })
+  return JSON.stringify({ label: [`${dockerLabels.node}=${node}`] })
 }
 
 export const volumeLabel = {

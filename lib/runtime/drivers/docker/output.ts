@@ -3,14 +3,14 @@ import { isUtf8 } from 'node:buffer'
 import type { UnitLogLine } from '../../../model/tasks/task-io.js'
 import { LineSplitter } from '../line-splitter.js'
 
-export interface Frame {
+export interface OutputFrame {
   readonly stream: 'stdout' | 'stderr'
   readonly data: Buffer
 }
 
 /** Lines in the form that `LineSplitter` makes and `TaskLog` takes. */
 export interface StampedLines {
-  readonly stream: Frame['stream']
+  readonly stream: OutputFrame['stream']
   readonly at: Date
   readonly lines: readonly Uint8Array[]
 }
@@ -19,7 +19,7 @@ const headerBytes = 8
 const newline = 0x0a
 
 /** Splits the output of a process without a terminal. A header holds the stream in byte 0 and the length in bytes 4 to 7. */
-export async function* frames(chunks: AsyncIterable<Buffer>): AsyncGenerator<Frame, void> {
+export async function* outputFrames(chunks: AsyncIterable<Buffer>): AsyncGenerator<OutputFrame, void> {
   let rest: Buffer = Buffer.alloc(0)
   for await (const chunk of chunks) {
     rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk])
@@ -33,9 +33,9 @@ export async function* frames(chunks: AsyncIterable<Buffer>): AsyncGenerator<Fra
 }
 
 /** The log of a container with a terminal has no headers. Yields one frame for each line, without the carriage return. */
-export async function* terminalFrames(chunks: AsyncIterable<Buffer>): AsyncGenerator<Frame, void> {
+export async function* terminalFrames(chunks: AsyncIterable<Buffer>): AsyncGenerator<OutputFrame, void> {
   const splitter = new LineSplitter()
-  const frameOf = (line: Uint8Array): Frame => {
+  const frameOf = (line: Uint8Array): OutputFrame => {
     const hasReturn = line.at(-1) === newline && line.at(-2) === 0x0d
     return { stream: 'stdout', data: Buffer.concat(hasReturn ? [line.subarray(0, -2), Buffer.of(newline)] : [line]) }
   }
@@ -44,7 +44,7 @@ export async function* terminalFrames(chunks: AsyncIterable<Buffer>): AsyncGener
 }
 
 /** Takes the time stamp off each log frame. The engine cuts long lines anywhere, so they are joined and cut between characters. */
-export async function* stampedLines(log: AsyncIterable<Frame>): AsyncGenerator<StampedLines, void> {
+export async function* stampedLines(log: AsyncIterable<OutputFrame>): AsyncGenerator<StampedLines, void> {
   const splitters = { stdout: new LineSplitter(), stderr: new LineSplitter() }
   let at = new Date()
   for await (const { stream, data } of log) {

@@ -5,7 +5,7 @@ import type { Engine } from './engine.js'
 /** No probe takes longer. */
 const rememberedMs = 3_600_000
 
-export class Pauses {
+export class PausedContainers {
   /** When each container's last pause ended. Infinity while it lasts. */
   readonly #endedAtMs = new Map<string, number>()
 

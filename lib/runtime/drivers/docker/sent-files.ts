@@ -14,9 +14,9 @@ import type { FilesMount } from '../../../model/data/mount.js'
 import { rootName } from '../../files/sent-archive.js'
 import type { Assigned, DriverHost } from '../driver.js'
 import type { WatchedCopy } from './copy-watch.js'
-import { type Engine, ignoring, statusOf } from './engine.js'
+import { type Engine, ignoreStatuses, statusOf } from './engine.js'
 import type { CopyLocation } from './files-copy.js'
-import { label, volumeLabel } from './labels.js'
+import { dockerLabels, volumeLabel } from './labels.js'
 import { type EngineMounts, readVolumes } from './volume-mounts.js'
 
 export interface SentFilesParts extends Pick<DriverHost, 'node' | 'logger' | 'blobs' | 'reportFiles'> {
@@ -118,7 +118,7 @@ export class SentFiles {
   /** Removes the read-only versions that an earlier peer has left. */
   async sweep(): Promise<void> {
     const { engine, node } = this.#parts
-    for (const { Name } of await readVolumes(engine, [volumeLabel.files, `${label.node}=${node}`])) await this.#drop(Name)
+    for (const { Name } of await readVolumes(engine, [volumeLabel.files, `${dockerLabels.node}=${node}`])) await this.#drop(Name)
   }
 
   close(): void {
@@ -225,10 +225,11 @@ export class SentFiles {
     const body = {
       Image: use.image,
       Entrypoint: ['none'],
-      Labels: { [label.node]: node, [label.task]: use.task.id, [label.container]: name },
+      Labels: { [dockerLabels.node]: node, [dockerLabels.task]: use.task.id, [dockerLabels.container]: name },
       HostConfig: { NetworkMode: 'none', Mounts: [this.#mountOf(use, volumesAt)] },
     }
-    const remove = (id: string) => engine.call('DELETE', `/containers/${id}`, { query: { v: true } }).catch(ignoring(404, 409))
+    const remove = (id: string) =>
+      engine.call('DELETE', `/containers/${id}`, { query: { v: true } }).catch(ignoreStatuses(404, 409))
     for (;;) {
       signal?.throwIfAborted()
       const created = await engine
@@ -240,8 +241,11 @@ export class SentFiles {
         return await work({ engine, container: created.Id, at: volumesAt, ...(signal && { signal }) }).finally(() =>
           remove(created.Id),
         )
-      const other = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${name}/json`).catch(ignoring(404))
-      if (other && (other.Config.Labels[label.node] === node || Date.now() - Date.parse(other.Created) > otherPeerWait.maxMs))
+      const other = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${name}/json`).catch(ignoreStatuses(404))
+      if (
+        other &&
+        (other.Config.Labels[dockerLabels.node] === node || Date.now() - Date.parse(other.Created) > otherPeerWait.maxMs)
+      )
         await remove(other.Id)
       await sleep(otherPeerWait.pollMs)
     }
@@ -250,7 +254,7 @@ export class SentFiles {
   #mountOf({ mount, volume }: Use, at: string): Dockerode.MountSettings {
     const Labels =
       mount.copy === undefined
-        ? { [label.node]: this.#parts.node, [volumeLabel.files]: mount.digest ?? '' }
+        ? { [dockerLabels.node]: this.#parts.node, [volumeLabel.files]: mount.digest ?? '' }
         : { [volumeLabel.cluster]: this.#parts.cluster(), [volumeLabel.id]: randomUUID() }
     const VolumeOptions = { NoCopy: true, Labels, DriverConfig: { Name: 'local', Options: {} } }
     return { Type: 'volume', Source: volume, Target: at, VolumeOptions }
@@ -278,7 +282,7 @@ export class SentFiles {
     const volume = this.#volume({ volume: name })
     await volume.serially(async () => {
       if (volume.uses.size > 0) return
-      await this.#parts.engine.call('DELETE', `/volumes/${name}`).catch(ignoring(404, 409))
+      await this.#parts.engine.call('DELETE', `/volumes/${name}`).catch(ignoreStatuses(404, 409))
       if (volume.uses.size === 0) this.#volumes.delete(name)
     })
   }

@@ -12,7 +12,7 @@ import type { Assigned } from '../driver.js'
 import type { FoundVolume } from '../engine-slots.js'
 import type { SlotVolume } from '../engine-store.js'
 import type { Engine } from './engine.js'
-import { label, moverService, namespaceLabels, volumeLabel } from './labels.js'
+import { dockerLabels, moverService, namespaceLabels, volumeLabel } from './labels.js'
 import { findVolume, isAnonymous, type ListedVolume, readVolumes, removeVolume } from './volume-mounts.js'
 
 /** A volume of a container, at one of its image's VOLUME paths. */
@@ -66,14 +66,14 @@ function newVolume(task: string, owner: SlotOwner, path: string): AttachedVolume
 
 /** The labels count only if the volume has to be created. */
 export function namedVolume(name: string, { cluster, node, slot, ...owner }: SlotOwner, path: string): AttachedVolume {
-  const labels = { [volumeLabel.cluster]: cluster, [label.node]: node, [volumeLabel.slot]: slot, [volumeLabel.path]: path }
+  const labels = { [volumeLabel.cluster]: cluster, [dockerLabels.node]: node, [volumeLabel.slot]: slot, [volumeLabel.path]: path }
   return { path, name, source: name, labels: { ...labels, ...namespaceLabels(owner) } }
 }
 
 /** The running containers, without the movers. A mover that copies a slot's volume does not take it from the slot's next task. */
 export async function possibleUsers(engine: Engine, signal?: AbortSignal): Promise<readonly Dockerode.ContainerInfo[]> {
   const running = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { signal })
-  return running.filter(({ Labels }) => !Labels?.[label.task]?.startsWith(moverService))
+  return running.filter(({ Labels }) => !Labels?.[dockerLabels.task]?.startsWith(moverService))
 }
 
 export function isMountedIn(containers: readonly Running[], volume: string): boolean {

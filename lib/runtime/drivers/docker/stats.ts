@@ -1,7 +1,7 @@
 /** Converts the engine's statistics. Pure. Source: Docker Engine API, ContainerStats. */
 
 import type { UnitStats } from '../../../model/tasks/task-io.js'
-import { known } from '../../../model/tasks/usage.js'
+import { definedFields } from '../../../model/tasks/usage.js'
 import type { UnitUsage } from '../driver.js'
 
 interface CpuSample {
@@ -52,5 +52,5 @@ export function statsOf(raw: EngineStats): UnitStats {
 export function usageOf(raw: EngineStats): UnitUsage {
   // The engine reports zeros for what the kernel does not count. A container that runs has used some of both.
   const [nanos, bytes] = [raw.cpu_stats?.cpu_usage?.total_usage, raw.memory_stats?.usage]
-  return known({ cpuSeconds: nanos ? nanos / 1e9 : undefined, memoryBytes: bytes ? statsOf(raw).memoryBytes : undefined })
+  return definedFields({ cpuSeconds: nanos ? nanos / 1e9 : undefined, memoryBytes: bytes ? statsOf(raw).memoryBytes : undefined })
 }

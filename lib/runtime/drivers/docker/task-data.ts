@@ -15,7 +15,7 @@ import type { Assigned } from '../driver.js'
 import type { FoundVolume } from '../engine-slots.js'
 import type { EngineStoreHost } from '../engine-store.js'
 import type { Engine } from './engine.js'
-import { label, volumeLabel } from './labels.js'
+import { dockerLabels, volumeLabel } from './labels.js'
 import {
   type AttachedVolume,
   adoptVolumes,
@@ -124,7 +124,7 @@ export class TaskData {
     if (attached.length === 0 && !task.spec.mounts?.some(mayBeBound)) return
     const isInTheWay = (container: Dockerode.ContainerInfo): boolean =>
       attached.some(({ source }) => isMountedIn([container], source)) ||
-      (this.#isLeftover(container) && container.Labels[label.service] === task.service)
+      (this.#isLeftover(container) && container.Labels[dockerLabels.service] === task.service)
     while ((await this.#running(signal)).some(isInTheWay)) await sleep(predecessorPollMs, undefined, { signal })
   }
 
@@ -150,7 +150,7 @@ export class TaskData {
   async removeAll(): Promise<void> {
     const { engine, node } = this.#parts
     if (!this.#hasAttached) return
-    for (const { Name } of await readVolumes(engine, [volumeLabel.slot, `${label.node}=${node}`]))
+    for (const { Name } of await readVolumes(engine, [volumeLabel.slot, `${dockerLabels.node}=${node}`]))
       await removeVolume(engine, Name)
   }
 
@@ -200,12 +200,12 @@ export class TaskData {
   }
 
   #isLeftover({ Names, Labels }: Dockerode.ContainerInfo): boolean {
-    const isOwn = Labels?.[label.node] === this.#parts.node && Names.includes(`/${Labels[label.container]}`)
+    const isOwn = Labels?.[dockerLabels.node] === this.#parts.node && Names.includes(`/${Labels[dockerLabels.container]}`)
     return isOwn && !this.#parts.isWanted(this.#taskOf({ Names, Labels }))
   }
 
   #taskOf({ Names, Labels }: Pick<Dockerode.ContainerInfo, 'Names' | 'Labels'>): string {
-    return this.#parts.lastTaskOf(Names[0]?.slice(1) ?? '') ?? Labels?.[label.task] ?? ''
+    return this.#parts.lastTaskOf(Names[0]?.slice(1) ?? '') ?? Labels?.[dockerLabels.task] ?? ''
   }
 }
 

@@ -7,10 +7,10 @@ import type { BindMount, FilesMount, Mount, TmpfsMount } from '../../../model/da
 import { isOnNodeDisk } from '../../../model/data/volume.js'
 import type { Scoped } from '../../../model/tenants/scope.js'
 import type { EngineVolume } from '../engine-store.js'
-import { type Engine, ignoring, statusOf } from './engine.js'
+import { type Engine, ignoreStatuses, statusOf } from './engine.js'
 import { failureOf } from './images/image-requests.js'
 import { engineIdentityOf } from './inspect-data.js'
-import { label, namespaceLabels, volumeLabel } from './labels.js'
+import { dockerLabels, namespaceLabels, volumeLabel } from './labels.js'
 
 export interface EngineMounts {
   readonly Mounts: Dockerode.MountSettings[]
@@ -112,7 +112,7 @@ export async function readVolumes(
 }
 
 export async function findVolume(engine: Engine, name: string, signal?: AbortSignal): Promise<ListedVolume | undefined> {
-  return await engine.read<ListedVolume>(`/volumes/${encodeURIComponent(name)}`, { signal }).catch(ignoring(404))
+  return await engine.read<ListedVolume>(`/volumes/${encodeURIComponent(name)}`, { signal }).catch(ignoreStatuses(404))
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, for example while a container uses the volume */
@@ -133,22 +133,22 @@ export async function removeVolume(engine: Engine, name: string, signal?: AbortS
 /** @param how `withVolumes` removes its anonymous volumes too. */
 export async function removeContainer(engine: Engine, id: string, how: { readonly withVolumes: boolean }): Promise<void> {
   try {
-    await engine.call('DELETE', `/containers/${id}`, { query: { force: true, v: how.withVolumes } }).catch(ignoring(404))
+    await engine.call('DELETE', `/containers/${id}`, { query: { force: true, v: how.withVolumes } }).catch(ignoreStatuses(404))
   } catch (error) {
     if (!messageOf(error).includes('already in progress')) throw error
-    await engine.call('POST', `/containers/${id}/wait`, { query: { condition: 'removed' } }).catch(ignoring(404))
+    await engine.call('POST', `/containers/${id}/wait`, { query: { condition: 'removed' } }).catch(ignoreStatuses(404))
   }
 }
 
 /** A holder guards the volume against other tools only. */
 async function deleteVolume(engine: Engine, name: string, signal: AbortSignal | undefined): Promise<void> {
-  const remove = (path: string) => engine.call('DELETE', path, { signal }).catch(ignoring(404))
+  const remove = (path: string) => engine.call('DELETE', path, { signal }).catch(ignoreStatuses(404))
   const path = `/volumes/${encodeURIComponent(name)}`
   try {
     await remove(path)
   } catch (error) {
     if (statusOf(error) !== 409) throw error
-    const query = { all: true, filters: JSON.stringify({ label: [`${label.holds}=${name}`], status: ['created'] }) }
+    const query = { all: true, filters: JSON.stringify({ label: [`${dockerLabels.holds}=${name}`], status: ['created'] }) }
     for (const { Id } of await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query, signal }))
       await remove(`/containers/${Id}`)
     await remove(path)

@@ -15,7 +15,7 @@ import { messageOf } from '../../../base/errors.js'
 import type { KubernetesSettings } from './options.js'
 import { explainDenial } from './rejections.js'
 
-export interface Call {
+export interface KubernetesRequest {
   readonly query?: Readonly<Record<string, string>> | [string, string][]
   readonly body?: unknown
   /** Default: JSON. A patch names its kind here. */
@@ -26,7 +26,7 @@ export interface Call {
 }
 
 /** A rejection by the API server, or with status 0 the lack of a response. */
-export class ApiError extends Error {
+export class KubernetesApiError extends Error {
   readonly status: number
   readonly retryAfterMs: number
 
@@ -38,7 +38,7 @@ export class ApiError extends Error {
 }
 
 export function statusOf(error: unknown): number | undefined {
-  return error instanceof ApiError ? error.status : undefined
+  return error instanceof KubernetesApiError ? error.status : undefined
 }
 
 /** Whether the same request may succeed later. That includes 401, because the kubelet renews the token's file. */
@@ -53,7 +53,7 @@ export function isDuplicate(error: unknown): boolean {
 
 /** The pause before a retry. The bound is how long the driver may overlook that an outage has ended. */
 export function retryMs(attempt: number, error: unknown): number {
-  const requestedMs = error instanceof ApiError ? Math.min(error.retryAfterMs, 60_000) : 0
+  const requestedMs = error instanceof KubernetesApiError ? Math.min(error.retryAfterMs, 60_000) : 0
   return requestedMs + backoffMs(attempt, { firstMs: 200, maxMs: 5_000 }, Math.random)
 }
 
@@ -64,7 +64,7 @@ const callsAtOnceMax = 8
 /** A server that has just started denies every right until it has read the Roles. For this long, a denial counts as passing. */
 const startingMs = 30_000
 
-export class Api {
+export class KubernetesApi {
   readonly #settings: KubernetesSettings
   readonly #agent = new Agent({ keepAlive: true })
   readonly #closing = new AbortController()
@@ -77,8 +77,8 @@ export class Api {
     setMaxListeners(0, this.closed)
   }
 
-  /** One attempt. @throws {ApiError} */
-  call<T>(method: string, path: string, call: Call = {}): Promise<T> {
+  /** One attempt. @throws {KubernetesApiError} */
+  call<T>(method: string, path: string, call: KubernetesRequest = {}): Promise<T> {
     return this.#limit(async () => {
       const response = await this.open(method, path, call)
       const timer = setTimeout(() => response.destroy(), responseTimeoutMs)
@@ -93,7 +93,12 @@ export class Api {
   }
 
   /** Repeats a call while its failure may pass. After an abort it throws the last failure, but first awaits a call under way. */
-  async insist<T>(method: string, path: string, { signal, ...call }: Call, onRetry: (reason: string) => void): Promise<T> {
+  async insist<T>(
+    method: string,
+    path: string,
+    { signal, ...call }: KubernetesRequest,
+    onRetry: (reason: string) => void,
+  ): Promise<T> {
     for (let attempt = 0; ; attempt++) {
       try {
         return await this.call<T>(method, path, call)
@@ -105,8 +110,8 @@ export class Api {
     }
   }
 
-  /** Resolves with the body of a successful response. @throws {ApiError} */
-  async open(method: string, path: string, call: Call): Promise<IncomingMessage> {
+  /** Resolves with the body of a successful response. @throws {KubernetesApiError} */
+  async open(method: string, path: string, call: KubernetesRequest): Promise<IncomingMessage> {
     if (this.closed.aborted) throw this.unreachable('the driver is closed')
     const { url, options } = this.#target(path, call)
     const sent = request(url, { ...options, method, agent: this.#agent })
@@ -128,7 +133,7 @@ export class Api {
       if ((response.statusCode ?? 0) < 300) return response
       throw await this.rejectionOf(response)
     } catch (error) {
-      if (error instanceof ApiError) throw error
+      if (error instanceof KubernetesApiError) throw error
       this.#awayAtMs = performance.now()
       throw this.unreachable(error)
     } finally {
@@ -137,7 +142,7 @@ export class Api {
   }
 
   /** A WebSocket that is still connecting. */
-  socket(path: string, protocols: string[], call: Call): WebSocket {
+  socket(path: string, protocols: string[], call: KubernetesRequest): WebSocket {
     const { url, options } = this.#target(path, call)
     return new WebSocket(url, protocols, { ...options, handshakeTimeout: responseTimeoutMs })
   }
@@ -151,7 +156,7 @@ export class Api {
     return isComplete
   }
 
-  async rejectionOf(response: IncomingMessage): Promise<ApiError> {
+  async rejectionOf(response: IncomingMessage): Promise<KubernetesApiError> {
     const { statusCode: status = 0, headers } = response
     const body = (await readStreamAtMost(response, 16 * 1024).catch(() => '')).toString()
     let reason = body.trim()
@@ -161,15 +166,18 @@ export class Api {
       // A proxy, or the API server's limit on requests, responds in plain text.
     }
     if (status === 403 && performance.now() - this.#awayAtMs < startingMs)
-      return new ApiError(503, `Kubernetes returned 403, just after an outage: ${reason}`)
+      return new KubernetesApiError(503, `Kubernetes returned 403, just after an outage: ${reason}`)
     if (status === 401)
       reason = "the token of the peer's account has expired or was revoked; restart the peer's pod if this lasts"
     if (status === 403) reason = explainDenial(reason)
-    return new ApiError(status, `Kubernetes returned ${status}: ${reason}`, Number(headers['retry-after']) * 1_000 || 0)
+    return new KubernetesApiError(status, `Kubernetes returned ${status}: ${reason}`, Number(headers['retry-after']) * 1_000 || 0)
   }
 
-  unreachable(error: unknown): ApiError {
-    return new ApiError(0, `the Kubernetes API server at ${this.#settings.server} does not respond: ${messageOf(error)}`)
+  unreachable(error: unknown): KubernetesApiError {
+    return new KubernetesApiError(
+      0,
+      `the Kubernetes API server at ${this.#settings.server} does not respond: ${messageOf(error)}`,
+    )
   }
 
   close(): void {
@@ -178,7 +186,7 @@ export class Api {
   }
 
   /** Reads the account's files for every request, because the kubelet replaces the token before it expires. */
-  #target(path: string, { query, group = 'api/v1', contentType = 'application/json' }: Call) {
+  #target(path: string, { query, group = 'api/v1', contentType = 'application/json' }: KubernetesRequest) {
     const { server, namespace = this.#read('namespace') } = this.#settings
     const headers = { authorization: `Bearer ${this.#read('token')}`, 'content-type': contentType, 'user-agent': 'skein' }
     const url = `${server}/${group}/namespaces/${namespace}/${path}?${new URLSearchParams(query).toString()}`
@@ -189,7 +197,10 @@ export class Api {
     try {
       return readFileSync(join(this.#settings.accountDir, file), 'utf8').trim()
     } catch (error) {
-      throw new ApiError(401, `the peer's pod has no account; set automountServiceAccountToken: true (${messageOf(error)})`)
+      throw new KubernetesApiError(
+        401,
+        `the peer's pod has no account; set automountServiceAccountToken: true (${messageOf(error)})`,
+      )
     }
   }
 }

@@ -1,11 +1,11 @@
 /** Keeps a PodDisruptionBudget for each service with `minRunning`, its label on the pods that count, and one for their peer. */
 import { messageOf } from '../../../base/errors.js'
-import { type Api, isPassing, retryMs, statusOf } from './api.js'
+import { isPassing, type KubernetesApi, retryMs, statusOf } from './api.js'
 import { uniqueName } from './pod-names.js'
-import { budgetOf, type Owner, peerBudgetOf, servingLabel } from './task-objects.js'
+import { budgetOf, type OwnerRef, peerBudgetOf, servingLabel } from './task-objects.js'
 
 interface Listed {
-  readonly items: readonly { readonly metadata: { readonly name: string; readonly ownerReferences?: readonly Owner[] } }[]
+  readonly items: readonly { readonly metadata: { readonly name: string; readonly ownerReferences?: readonly OwnerRef[] } }[]
 }
 
 interface Serving {
@@ -16,9 +16,9 @@ interface Serving {
 const group = 'apis/policy/v1'
 const resource = 'poddisruptionbudgets'
 
-export class Budgets {
-  readonly #api: Api
-  readonly #peer: Promise<Owner>
+export class DisruptionBudgets {
+  readonly #api: KubernetesApi
+  readonly #peer: Promise<OwnerRef>
   readonly #onTrouble: (reason: string | undefined) => void
   #desired: ReadonlyMap<string, number> = new Map()
   #written = this.#desired
@@ -29,7 +29,7 @@ export class Budgets {
   #isPeerNeeded = false
   #isWorking = false
 
-  constructor(api: Api, peer: Promise<Owner>, onTrouble: (reason: string | undefined) => void) {
+  constructor(api: KubernetesApi, peer: Promise<OwnerRef>, onTrouble: (reason: string | undefined) => void) {
     this.#api = api
     this.#peer = peer
     this.#onTrouble = onTrouble

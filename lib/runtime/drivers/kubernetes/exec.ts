@@ -3,9 +3,9 @@ import type { WebSocket } from 'ws'
 import { whenAborted } from '../../../base/async/abort.js'
 import { deferred } from '../../../base/async/deferred.js'
 import type { ExecOptions, TerminalSize } from '../../../model/tasks/task-io.js'
-import type { Api } from './api.js'
+import type { KubernetesApi } from './api.js'
 
-export interface Container {
+export interface PodContainerRef {
   readonly pod: string
   readonly container: string
 }
@@ -22,8 +22,8 @@ const protocols = ['v5.channel.k8s.io', 'v4.channel.k8s.io']
 
 /** An abort closes the command's input and output. Kubernetes has no call that kills the command. */
 export async function execIn(
-  api: Api,
-  { pod, container }: Container,
+  api: KubernetesApi,
+  { pod, container }: PodContainerRef,
   command: readonly string[],
   options: ExecOptions,
 ): Promise<number> {

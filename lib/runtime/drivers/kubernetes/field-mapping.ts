@@ -1,9 +1,9 @@
 /** Tables that say, for each field of a type, whether Kubernetes has a counterpart. A field without a row does not compile. */
 
-import type { Names, Objects, ValueOf } from '../../../model/spec/spec-field.js'
+import type { FieldNames, NestedObjects, ValueOf } from '../../../model/spec/spec-field.js'
 
 /** A setting that Kubernetes does not get. */
-export interface Gap {
+export interface UnmappedSetting {
   /** The key path in the spec, such as `task.container.ulimits`. */
   readonly path: string
   /** What happens instead, and what the user can do. */
@@ -17,12 +17,12 @@ type FieldCheck<Value> = (value: Value) => string | false | undefined
 type Mapping<Value> =
   | string
   | FieldCheck<NonNullable<Value>>
-  | ([Objects<Value>] extends [never] ? true : FieldMapping<Objects<Value>>)
+  | ([NestedObjects<Value>] extends [never] ? true : FieldMapping<NestedObjects<Value>>)
 
-export type FieldMapping<Union> = { readonly [Name in Names<Union>]: Mapping<ValueOf<Union, Name>> }
+export type FieldMapping<Union> = { readonly [Name in FieldNames<Union>]: Mapping<ValueOf<Union, Name>> }
 
 /** The gaps of the fields that `value` sets. A field that is false or empty counts as not set. */
-export function gapsIn(mappings: object, value: unknown, path: string): readonly Gap[] {
+export function gapsIn(mappings: object, value: unknown, path: string): readonly UnmappedSetting[] {
   if (Array.isArray(value)) return value.flatMap((item, index) => gapsIn(mappings, item, `${path}[${index}]`))
   if (typeof value !== 'object' || value === null) return []
   return Object.entries(mappings).flatMap(([name, mapping]: [string, unknown]) => {

@@ -9,8 +9,8 @@ import { kubernetesAbilities, kubernetesDriverName } from '../../../model/nodes/
 import type { DriverStatus } from '../../../model/nodes/node.js'
 import type { Assigned, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
 import { LogStore } from '../log-store.js'
-import { Api, isDuplicate, isPassing, retryMs, statusOf } from './api.js'
-import { Budgets } from './budgets.js'
+import { isDuplicate, isPassing, KubernetesApi, retryMs, statusOf } from './api.js'
+import { DisruptionBudgets } from './budgets.js'
 import { type LivePod, stateOf } from './live-pod.js'
 import { type KubernetesDriverOptions, type KubernetesSettings, resolveKubernetesOptions } from './options.js'
 import { podGapsOf } from './pod-gaps.js'
@@ -69,10 +69,10 @@ type Concern = 'watch' | 'delete' | 'budgets'
 
 /** The pods of one start of one peer. */
 class Pods {
-  readonly budgets: Budgets
+  readonly budgets: DisruptionBudgets
   readonly #settings: KubernetesSettings
   readonly #host: DriverHost
-  readonly #api: Api
+  readonly #api: KubernetesApi
   readonly #logStore: LogStore
   readonly #meter: PodMeter
   /** The uid of the peer's pod. */
@@ -91,10 +91,10 @@ class Pods {
   constructor(settings: KubernetesSettings, host: DriverHost) {
     this.#settings = settings
     this.#host = host
-    this.#api = new Api(settings)
+    this.#api = new KubernetesApi(settings)
     this.#meter = new PodMeter(this.#api, this.#owner.promise)
     const peer = this.#owner.promise.then((uid) => ({ name: settings.pod, uid }))
-    this.budgets = new Budgets(this.#api, peer, (reason) => this.#onTrouble('budgets', reason))
+    this.budgets = new DisruptionBudgets(this.#api, peer, (reason) => this.#onTrouble('budgets', reason))
     const endedBytesMax = host.dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
     this.#logStore = new LogStore({ dir: host.dir, bytesMax: settings.logBytesMax, filesMax: 2, endedBytesMax })
   }

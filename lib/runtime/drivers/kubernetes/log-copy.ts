@@ -2,8 +2,8 @@
 import { messageOf } from '../../../base/errors.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { TaskLog } from '../task-log.js'
-import { type Api, isPassing, retryMs, statusOf } from './api.js'
-import type { Container } from './exec.js'
+import { isPassing, type KubernetesApi, retryMs, statusOf } from './api.js'
+import type { PodContainerRef } from './exec.js'
 
 /** Such as `2030-01-31T12:00:00.123456789Z `. */
 const stampForm = /^(\d{4}-\d\d-\d\dT[\d:]{8})(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) /
@@ -17,7 +17,13 @@ const lastTriesMax = 3
  * @param exited Aborts when the container has ended.
  * @param onRequest Called when a request is answered or has failed.
  */
-export async function copyLog(api: Api, where: Container, taskLog: TaskLog, exited: AbortSignal, onRequest: () => void) {
+export async function copyLog(
+  api: KubernetesApi,
+  where: PodContainerRef,
+  taskLog: TaskLog,
+  exited: AbortSignal,
+  onRequest: () => void,
+) {
   let lastNanos = 0n
   // An earlier peer has kept only milliseconds.
   for await (const { at } of taskLog.read({ tail: 1 })) lastNanos = BigInt(at.getTime() + 1) * 1_000_000n - 1n

@@ -4,7 +4,7 @@ import type { PayloadRef } from '../../../model/data/payload.js'
 import { gpuKind } from '../../../model/nodes/generic.js'
 import type { ContainerSettings } from '../../../model/spec/container.js'
 import type { ResolvedTask } from '../../../model/spec/service.js'
-import { type FieldMapping, type Gap, gapsIn, leftOut } from './field-mapping.js'
+import { type FieldMapping, gapsIn, leftOut, type UnmappedSetting } from './field-mapping.js'
 import { hostAliasOf, variableNameForm } from './pod.js'
 import { isDnsLabel, isDnsName, isLabelKey } from './pod-names.js'
 import { numericId, safeSysctls, securityOption } from './pod-security.js'
@@ -109,7 +109,7 @@ const task: FieldMapping<Omit<ResolvedTask, LeftToCaller>> = {
 }
 
 /** The settings of the task that its pod lacks, by their paths in the spec. */
-export function podGapsOf(spec: ResolvedTask): readonly Gap[] {
+export function podGapsOf(spec: ResolvedTask): readonly UnmappedSetting[] {
   return gapsIn(task, spec, 'task').map(({ path, why }) => ({
     path: path.replace(/^task\.(?=reserve|limit)/, 'task.resources.'),
     why,

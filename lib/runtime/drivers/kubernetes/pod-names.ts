@@ -1,7 +1,7 @@
 /** Kubernetes' rules for names and values. Source: "Object Names and IDs" and "Labels and Selectors" in its documentation. */
 
 import { createHash } from 'node:crypto'
-import type { Texts } from './pod-types.js'
+import type { StringMap } from './pod-types.js'
 
 const labelForm = /^(?=.{1,63}$)[a-z0-9](?:[-a-z0-9]*[a-z0-9])?$/
 const wordForm = /^(?=.{1,63}$)[A-Za-z0-9](?:[-\w.]*[A-Za-z0-9])?$/
@@ -26,7 +26,7 @@ export function isLabelKey(text: string): boolean {
 }
 
 /** The entries whose keys Kubernetes takes for annotations. */
-export function annotationsOf(labels: Texts = {}): Texts | undefined {
+export function annotationsOf(labels: StringMap = {}): StringMap | undefined {
   const entries = Object.entries(labels).filter(([key]) => isLabelKey(key))
   return entries.length === 0 ? undefined : Object.fromEntries(entries)
 }
@@ -53,7 +53,7 @@ export function shortDigest(text: string): string {
  * Kubernetes turns `$$` into `$` and expands `$(NAME)` in commands and variables. This doubles each `$` that it would touch. A `$`
  * before `{{` is doubled too, because the export replaces a template with `$(NAME)`.
  */
-export function literal(text: string): string {
+export function escapeDollars(text: string): string {
   return text.replace(/\$(?=[$(]|\{\{)|(?<=\$)\$/g, '$$$$')
 }
 
@@ -70,7 +70,7 @@ export function cpuQuantity(cpuNanos: number): string {
 }
 
 /** Kubernetes counts time in whole seconds. */
-export function seconds(ms: number): number {
+export function toKubernetesSeconds(ms: number): number {
   return Math.ceil(ms / 1000)
 }
 

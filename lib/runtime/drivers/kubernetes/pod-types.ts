@@ -2,7 +2,7 @@
 
 type Optional<T> = { readonly [Name in keyof T]?: T[Name] | undefined }
 
-export type Texts = Readonly<Record<string, string>>
+export type StringMap = Readonly<Record<string, string>>
 
 export interface EnvVar {
   readonly name: string
@@ -10,19 +10,19 @@ export interface EnvVar {
   readonly valueFrom?: object
 }
 
-export interface Volume {
+export interface PodVolume {
   readonly name: string
   readonly [source: string]: unknown
 }
 
-export type VolumeMount = { readonly name: string; readonly mountPath: string } & Optional<{
+export type PodVolumeMount = { readonly name: string; readonly mountPath: string } & Optional<{
   subPath: string
   subPathExpr: string
   readOnly: boolean
   mountPropagation: string
 }>
 
-export type Container = { readonly name: string } & Optional<{
+export type PodContainer = { readonly name: string } & Optional<{
   image: string
   command: readonly string[]
   args: readonly string[]
@@ -30,13 +30,13 @@ export type Container = { readonly name: string } & Optional<{
   env: readonly EnvVar[]
   ports: readonly object[]
   resources: object
-  volumeMounts: readonly VolumeMount[]
+  volumeMounts: readonly PodVolumeMount[]
   securityContext: object
   stdin: boolean
   tty: boolean
 }>
 
-export type PodSpec = { readonly containers: readonly [Container] } & Optional<{
+export type PodSpec = { readonly containers: readonly [PodContainer] } & Optional<{
   automountServiceAccountToken: boolean
   enableServiceLinks: boolean
   terminationGracePeriodSeconds: number
@@ -48,7 +48,7 @@ export type PodSpec = { readonly containers: readonly [Container] } & Optional<{
   hostAliases: readonly object[]
   dnsPolicy: string
   dnsConfig: object
-  nodeSelector: Texts
+  nodeSelector: StringMap
   securityContext: object
-  volumes: readonly Volume[]
+  volumes: readonly PodVolume[]
 }>

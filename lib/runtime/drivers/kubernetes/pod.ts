@@ -9,9 +9,18 @@ import type { PayloadKind, PayloadRef } from '../../../model/data/payload.js'
 import { gpuKind, ofKind } from '../../../model/nodes/generic.js'
 import type { ContainerSettings } from '../../../model/spec/container.js'
 import type { ResolvedTask } from '../../../model/spec/service.js'
-import { bytesQuantity, cpuQuantity, isDnsLabel, isDnsName, literal, plainName, seconds, unlessEmpty } from './pod-names.js'
+import {
+  bytesQuantity,
+  cpuQuantity,
+  escapeDollars,
+  isDnsLabel,
+  isDnsName,
+  plainName,
+  toKubernetesSeconds,
+  unlessEmpty,
+} from './pod-names.js'
 import { containerSecurity, podSecurity } from './pod-security.js'
-import type { Container, EnvVar, PodSpec, Volume, VolumeMount } from './pod-types.js'
+import type { EnvVar, PodContainer, PodSpec, PodVolume, PodVolumeMount } from './pod-types.js'
 
 /** The key of a Secret or a ConfigMap that holds a payload. */
 export interface PayloadLocation {
@@ -20,7 +29,7 @@ export interface PayloadLocation {
   readonly key: string
 }
 
-export interface PodSetting {
+export interface PodSetup {
   /** The container's name, a DNS label. */
   readonly name: string
   /** Any user may listen below port 1024, as in Docker. Default: true if the task declares such a port. */
@@ -33,7 +42,7 @@ export const variableNameForm = /^[ -<>-~]+$/
 /** Where Docker puts a relative target. */
 const bases = { secret: '/run/secrets', config: '/' } as const
 
-export function podSpecOf(task: ResolvedTask, setting: PodSetting): PodSpec {
+export function podSpecOf(task: ResolvedTask, setting: PodSetup): PodSpec {
   const { container = {} } = task
   const { volumes, mounts } = filesOf(task, setting)
   const hostNetwork = container.networkMode === 'host' || undefined
@@ -47,7 +56,7 @@ export function podSpecOf(task: ResolvedTask, setting: PodSetting): PodSpec {
     automountServiceAccountToken: false,
     // Otherwise a Service `web` sets WEB_PORT=tcp://… in every pod, which programs take for their own setting.
     enableServiceLinks: false,
-    terminationGracePeriodSeconds: seconds(task.stopGraceMs),
+    terminationGracePeriodSeconds: toKubernetesSeconds(task.stopGraceMs),
     hostname: container.hostname !== undefined && isDnsLabel(container.hostname) ? container.hostname : undefined,
     hostNetwork,
     hostPID: container.pidMode === 'host' || undefined,
@@ -62,7 +71,7 @@ export function podSpecOf(task: ResolvedTask, setting: PodSetting): PodSpec {
   }
 }
 
-function containerOf(task: ResolvedTask, name: string, mounts: readonly VolumeMount[]): Container {
+function containerOf(task: ResolvedTask, name: string, mounts: readonly PodVolumeMount[]): PodContainer {
   const { entrypoint, openStdin, tty } = task.container ?? {}
   // Kubernetes cannot clear an image's entrypoint, but the command can take its place.
   const [command, args] = entrypoint?.join('') === '' ? [task.command, []] : [entrypoint ?? [], task.command]
@@ -70,12 +79,12 @@ function containerOf(task: ResolvedTask, name: string, mounts: readonly VolumeMo
   return {
     name,
     image: task.image,
-    command: unlessEmpty(command.map(literal)),
-    args: unlessEmpty(args.map(literal)),
+    command: unlessEmpty(command.map(escapeDollars)),
+    args: unlessEmpty(args.map(escapeDollars)),
     workingDir: task.workingDir,
     env: unlessEmpty(
       Object.entries(env).flatMap(([name, value]): EnvVar[] =>
-        variableNameForm.test(name) ? [{ name, value: literal(value) }] : [],
+        variableNameForm.test(name) ? [{ name, value: escapeDollars(value) }] : [],
       ),
     ),
     ports: unlessEmpty(portsOf(task)),
@@ -120,10 +129,10 @@ function resourcesOf({ reserve, limit }: ResolvedTask): object | undefined {
 }
 
 /** Each payload is mounted as a single file, so that it hides nothing else in its directory. */
-function filesOf(task: ResolvedTask, setting: PodSetting): { volumes: Volume[]; mounts: VolumeMount[] } {
-  const volumes = new Map<string, Volume>()
+function filesOf(task: ResolvedTask, setting: PodSetup): { volumes: PodVolume[]; mounts: PodVolumeMount[] } {
+  const volumes = new Map<string, PodVolume>()
   const names = new Set<string>()
-  const mounts: VolumeMount[] = []
+  const mounts: PodVolumeMount[] = []
   for (const kind of ['secret', 'config'] as const) {
     for (const [index, ref] of task[`${kind}s`].entries()) {
       const location = setting.locationOf(kind, ref, index)

@@ -1,6 +1,6 @@
 /** The objects that the driver creates for a task: a pod, and one Secret with all its secrets and configs. Pure. */
 import type { Assigned } from '../driver.js'
-import type { Container } from './exec.js'
+import type { PodContainerRef } from './exec.js'
 import { podSpecOf } from './pod.js'
 import { annotationsOf, bytesQuantity, plainName, shortDigest, uniqueName } from './pod-names.js'
 import { peerLabel } from './watch.js'
@@ -8,18 +8,18 @@ import { peerLabel } from './watch.js'
 /** Names the service of a pod that passes its checks. Kubernetes does not run those, and takes every running pod for ready. */
 export const servingLabel = 'skein.serving'
 
-export interface Owner {
+export interface OwnerRef {
   readonly name: string
   readonly uid: string
 }
 
 /** A task always gets the same name, so that a repeated request creates no second pod. */
-export function containerOf({ id, service, serviceName = service, slot }: Assigned, node: string): Container {
+export function containerOf({ id, service, serviceName = service, slot }: Assigned, node: string): PodContainerRef {
   const digest = shortDigest(`${node} ${id}`)
   return { pod: `${plainName(`${serviceName}-${slot}`, 52)}-${digest}`, container: plainName(serviceName) }
 }
 
-export function podOf({ id, service, slot, spec }: Assigned, where: Container, peer: Owner): object {
+export function podOf({ id, service, slot, spec }: Assigned, where: PodContainerRef, peer: OwnerRef): object {
   const env = { ...spec.env, SKEIN_TASK: id, SKEIN_SERVICE: service, SKEIN_SLOT: slot }
   const pod = podSpecOf(
     { ...spec, env },
@@ -54,7 +54,7 @@ export function podOf({ id, service, slot, spec }: Assigned, where: Container, p
 }
 
 /** Kubernetes evicts no pod that two budgets select. So the peers of a namespace share one, and each adds itself as an owner. */
-export function budgetOf(service: string, minAvailable: number, peer: Owner) {
+export function budgetOf(service: string, minAvailable: number, peer: OwnerRef) {
   return {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
@@ -64,7 +64,7 @@ export function budgetOf(service: string, minAvailable: number, peer: Owner) {
 }
 
 /** Holds back the eviction of a peer's pod, which ends all its tasks at once. That pod's serving label has its own uid. */
-export function peerBudgetOf(peer: Owner): ReturnType<typeof budgetOf> {
+export function peerBudgetOf(peer: OwnerRef): ReturnType<typeof budgetOf> {
   const budget = budgetOf(peer.uid, 1, peer)
   return { ...budget, metadata: { ...budget.metadata, name: `skein.${peer.name}` } }
 }
@@ -81,11 +81,11 @@ export function payloadsOf(task: Assigned): Readonly<Record<string, string>> | u
 }
 
 /** Kubernetes deletes the Secret with its pod, so the account needs no right to read or delete Secrets. */
-export function secretOf(data: Readonly<Record<string, string>>, pod: Owner): object {
+export function secretOf(data: Readonly<Record<string, string>>, pod: OwnerRef): object {
   return { metadata: ownedBy(pod, pod.name), immutable: true, data }
 }
 
 /** `kubectl drain` evicts only pods that have a controller. */
-function ownedBy({ name, uid }: Owner, ownName: string): object {
+function ownedBy({ name, uid }: OwnerRef, ownName: string): object {
   return { name: ownName, ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', name, uid, controller: true }] }
 }

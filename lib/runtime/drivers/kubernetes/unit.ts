@@ -6,16 +6,16 @@ import { messageOf, SkeinError } from '../../../base/errors.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { ExecOptions, LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { Unit, UnitEnd, UnitUsage } from '../driver.js'
-import { blamed } from '../probe-failure.js'
+import { classifyExecError } from '../probe-failure.js'
 import type { TaskLog } from '../task-log.js'
-import { type Api, isPassing } from './api.js'
-import { type Container, execIn } from './exec.js'
+import { isPassing, type KubernetesApi } from './api.js'
+import { execIn, type PodContainerRef } from './exec.js'
 import { describePodReason, evictionOf, killedCode, type LivePod, stateOf } from './live-pod.js'
 import { copyLog } from './log-copy.js'
 
 export interface PodParts {
-  readonly api: Api
-  readonly where: Container
+  readonly api: KubernetesApi
+  readonly where: PodContainerRef
   readonly taskLog: TaskLog
   readonly startTimeoutMs: number
   usage(exited: AbortSignal): () => Promise<UnitUsage | undefined>
@@ -155,7 +155,7 @@ export class PodUnit implements Unit {
     try {
       return await execIn(api, where, command, options)
     } catch (cause) {
-      if (!isPassing(cause)) throw blamed(cause, where.pod, options)
+      if (!isPassing(cause)) throw classifyExecError(cause, where.pod, options)
       throw new SkeinError('ERR_SKEIN_UNREACHABLE', messageOf(cause), { address: where.pod }, { cause })
     }
   }

@@ -1,9 +1,9 @@
 /** Measures pods by the metrics API. In a Kubernetes without one, it reads each pod's cgroup with a command. */
 import { messageOf } from '../../../base/errors.js'
-import { known } from '../../../model/tasks/usage.js'
+import { definedFields } from '../../../model/tasks/usage.js'
 import type { UnitUsage } from '../driver.js'
-import type { Api } from './api.js'
-import { type Container, execIn } from './exec.js'
+import type { KubernetesApi } from './api.js'
+import { execIn, type PodContainerRef } from './exec.js'
 import { peerLabel } from './watch.js'
 
 interface PodMetrics {
@@ -25,19 +25,19 @@ const grep = [
 ]
 
 export class PodMeter {
-  readonly #api: Api
+  readonly #api: KubernetesApi
   /** The uid of the peer's pod. */
   readonly #owner: Promise<string>
   #list: { readonly atMs: number; readonly pods: Promise<ReadonlyMap<string, PodMetrics> | undefined> } | undefined
   #queueTail: Promise<unknown> = Promise.resolve()
 
-  constructor(api: Api, owner: Promise<string>) {
+  constructor(api: KubernetesApi, owner: Promise<string>) {
     this.#api = api
     this.#owner = owner
   }
 
   /** Returns the `usage` of one container. */
-  of(where: Container, exited: AbortSignal): () => Promise<UnitUsage | undefined> {
+  of(where: PodContainerRef, exited: AbortSignal): () => Promise<UnitUsage | undefined> {
     let [cpuSeconds, atMs, hasGrep] = [0, performance.now(), true]
     return async () => {
       const pods = await this.#listed(`${peerLabel}=${await this.#owner}`)
@@ -69,7 +69,7 @@ export class PodMeter {
     return this.#list.pods
   }
 
-  async #readCgroup(where: Container, exited: AbortSignal): Promise<UnitUsage | undefined> {
+  async #readCgroup(where: PodContainerRef, exited: AbortSignal): Promise<UnitUsage | undefined> {
     let text = ''
     const onOutput = (_: string, data: Uint8Array) => (text = (text + Buffer.from(data).toString()).slice(0, 4_096))
     const read = this.#queueTail.then(async () => {
@@ -95,7 +95,7 @@ export function cgroupUsageOf(text: string): UnitUsage {
   const bytes = after('memory.current:') ?? after('usage_in_bytes:')
   const cacheBytes = after('total_inactive_file ') ?? after('inactive_file ') ?? 0
   const cpuSeconds = after('usage_usec ', 1e6) ?? after('cpuacct.usage:', 1e9)
-  return known({ cpuSeconds, memoryBytes: bytes && Math.max(0, bytes - cacheBytes) })
+  return definedFields({ cpuSeconds, memoryBytes: bytes && Math.max(0, bytes - cacheBytes) })
 }
 
 /** Reads a quantity such as `250m` or `12Ki`. */

@@ -1,13 +1,13 @@
 /** The one watch on all pods of a peer. */
 import { createInterface } from 'node:readline'
 import { messageOf } from '../../../base/errors.js'
-import { type Api, retryMs, statusOf } from './api.js'
+import { type KubernetesApi, retryMs, statusOf } from './api.js'
 import type { LivePod } from './live-pod.js'
 
 /** Its value is the uid of the peer's pod. */
 export const peerLabel = 'skein.peer'
 
-export interface Watcher {
+export interface PodWatcher {
   foundOwner(uid: string): void
   /** Called before a list is requested. The result is called with the list. */
   listing(): (pods: readonly LivePod[]) => void
@@ -20,7 +20,7 @@ export interface Watcher {
 const watchSeconds = 45
 
 /** Runs until the client closes. Never rejects. */
-export async function watchPods(api: Api, ownPod: string, watcher: Watcher): Promise<void> {
+export async function watchPods(api: KubernetesApi, ownPod: string, watcher: PodWatcher): Promise<void> {
   let owner: string | undefined
   let version: string | undefined
   for (let failures = 0; !api.closed.aborted; ) {
@@ -50,7 +50,7 @@ export async function watchPods(api: Api, ownPod: string, watcher: Watcher): Pro
 }
 
 /** Resolves with the version at which the next watch goes on, or with undefined if the pods must be listed again. */
-async function follow(api: Api, labelSelector: string, from: string, watcher: Watcher): Promise<string | undefined> {
+async function follow(api: KubernetesApi, labelSelector: string, from: string, watcher: PodWatcher): Promise<string | undefined> {
   const query = { labelSelector, resourceVersion: from, watch: '1', allowWatchBookmarks: '1', timeoutSeconds: `${watchSeconds}` }
   const response = await api.open('GET', 'pods', { query, signal: AbortSignal.timeout((watchSeconds + 10) * 1_000) })
   watcher.onTrouble(undefined)

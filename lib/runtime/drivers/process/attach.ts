@@ -9,7 +9,7 @@ import type { TaskProcess } from './task-process.js'
 import { resizerOf } from './terminal.js'
 
 /** Resolves when all output has been passed on. */
-export async function relay(
+export async function relayStreams(
   started: TaskProcess,
   group: number,
   { input, onOutput }: UnitStreams,

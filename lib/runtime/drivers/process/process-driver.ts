@@ -17,7 +17,7 @@ import { OutputPipes, openPipes, type PipePaths } from './output-pipes.js'
 import { findMarked, isRunning, startTimeOf } from './proc-table.js'
 import { ProcessTrees } from './process-trees.js'
 import { ProcessUnit, settleMs } from './process-unit.js'
-import { forsaken, type Layout, removeOwnFiles, removeSharedFiles, TaskFiles } from './task-files.js'
+import { findDeadPeers, removeOwnFiles, removeSharedFiles, type TaskFileLayout, TaskFiles } from './task-files.js'
 
 /** Where `processDriver` keeps the files of tasks, and how much of their output. */
 export interface ProcessDriverOptions {
@@ -78,7 +78,10 @@ interface ProcessRecord {
 }
 
 /** The environment variables that point to a task's secrets and configs. */
-const dirVariables = { secrets: 'SKEIN_SECRETS', configs: 'SKEIN_CONFIGS' } as const satisfies Record<keyof Layout, string>
+const dirVariables = { secrets: 'SKEIN_SECRETS', configs: 'SKEIN_CONFIGS' } as const satisfies Record<
+  keyof TaskFileLayout,
+  string
+>
 /** Identifies the directory's owner in three lines: the mark of the last start, the directory's inode, the peer's process. */
 const markFile = 'guard'
 const recordFile = 'process.json'
@@ -270,7 +273,7 @@ class ProcessDriver implements RuntimeDriver {
 
 /** Removes the tasks and files of peers that died together with their guardians, and may never start again. */
 async function cleanUpDeadPeers(): Promise<void> {
-  for (const { mark, isSeenHere } of await forsaken()) {
+  for (const { mark, isSeenHere } of await findDeadPeers()) {
     // Another container's tasks cannot be killed from here. Keep its liveness socket for a peer that can see them.
     if (isSeenHere) await killMarked(mark, () => true)
     await removeSharedFiles(mark, isSeenHere ? 'all' : 'tasks')

@@ -7,7 +7,7 @@ import { totalmem } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SkeinError } from '../../../base/errors.js'
 import type { UnitStats } from '../../../model/tasks/task-io.js'
-import { addKnown, known } from '../../../model/tasks/usage.js'
+import { addKnown, definedFields } from '../../../model/tasks/usage.js'
 import type { UnitUsage } from '../driver.js'
 import { numberAfter, readSmallFile } from '../small-file.js'
 import { type ProcessStat, parseStat } from './proc-table.js'
@@ -88,7 +88,7 @@ export class ProcessTrees {
       memoryBytes: tree.residentPages * this.#pageSize(),
       memoryLimitBytes: totalmem(),
       pids: tree.threads,
-      ...known({ readBytes: sum('read_bytes'), writtenBytes: sum('write_bytes') }),
+      ...definedFields({ readBytes: sum('read_bytes'), writtenBytes: sum('write_bytes') }),
     }
   }
 

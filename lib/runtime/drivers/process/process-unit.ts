@@ -11,14 +11,14 @@ import { DiskWaits } from '../disk-waits.js'
 import type { RecordSink, Unit, UnitEnd, UnitStreams, UnitUsage } from '../driver.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { TaskLog } from '../task-log.js'
-import { relay } from './attach.js'
+import { relayStreams } from './attach.js'
 import type { ReadyCommand } from './command.js'
 import { execBeside, execRejection } from './exec.js'
 import { markVariable } from './guardian.js'
 import { GroupWatch } from './proc-table.js'
 import type { ProcessTrees } from './process-trees.js'
-import { explained } from './spawn-failure.js'
-import { type Exit, signalName, startProcess, type TaskProcess, type TaskStart } from './task-process.js'
+import { explainSpawnError } from './spawn-failure.js'
+import { type ProcessExit, signalName, startProcess, type TaskProcess, type TaskStart } from './task-process.js'
 
 /** The callbacks from a unit to its driver. */
 export interface UnitHost {
@@ -99,7 +99,7 @@ export class ProcessUnit implements Unit {
       })
     } catch (error) {
       await this.#host.notSpawned()
-      const failure = explained(error, this.#command, this.#env)
+      const failure = explainSpawnError(error, this.#command, this.#env)
       this.#end({ code: 127, why: messageOf(failure) })
       throw failure
     }
@@ -110,7 +110,7 @@ export class ProcessUnit implements Unit {
   async attach(streams: UnitStreams): Promise<void> {
     this.#streams = streams
     const started = await this.#attached.promise
-    if (started !== undefined) await relay(started, this.#group as number, streams, () => !this.#hasExited)
+    if (started !== undefined) await relayStreams(started, this.#group as number, streams, () => !this.#hasExited)
   }
 
   /** Records the group, and delivers a stop that was requested before the group id was known. */
@@ -282,7 +282,7 @@ export class ProcessUnit implements Unit {
     await this.#log.append(stream, splitter.end())
   }
 
-  #endOf({ code, signal }: Exit): UnitEnd {
+  #endOf({ code, signal }: ProcessExit): UnitEnd {
     if (signal === 0) return { code }
     const killed = `killed by ${signalName(signal)}`
     const why = this.#forced

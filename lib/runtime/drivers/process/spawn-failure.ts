@@ -4,7 +4,7 @@ import { isError } from '../../../base/errors.js'
 import { type ReadyCommand, tooLongFor } from './command.js'
 
 /** Keeps the error's `code`. */
-export function explained(error: unknown, command: ReadyCommand, env: Readonly<Record<string, string>>): unknown {
+export function explainSpawnError(error: unknown, command: ReadyCommand, env: Readonly<Record<string, string>>): unknown {
   if (!isError(error) || !('code' in error)) return error
   const message = messageFor(String(error.code), command, env)
   return message === undefined

@@ -18,7 +18,7 @@ const markForm = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/
 const sharedPrefix = 'skein-'
 
 /** A task's files, by target. The targets of configs may include directories. */
-export type Layout = Pick<Assigned, 'secrets' | 'configs'>
+export type TaskFileLayout = Pick<Assigned, 'secrets' | 'configs'>
 
 /** The files of one start of a driver, all under one directory, so that one removal is enough. */
 export class TaskFiles {
@@ -41,7 +41,7 @@ export class TaskFiles {
   }
 
   /** The directory for a task's secrets or configs. */
-  dirOf(task: string, kind: keyof Layout): string {
+  dirOf(task: string, kind: keyof TaskFileLayout): string {
     return join(this.#dirOf(task), kind)
   }
 
@@ -61,7 +61,7 @@ export class TaskFiles {
    * Writes a task's files. Synchronous, so that no stop can come between the last abort check and the spawn.
    * @throws the file system's error
    */
-  write(task: string, { secrets, configs }: Layout): void {
+  write(task: string, { secrets, configs }: TaskFileLayout): void {
     this.#make()
     this.#watches.get(task)?.()
     rmSync(this.#dirOf(task), { recursive: true, force: true })
@@ -153,7 +153,7 @@ async function foundForMs(dir: string): Promise<number> {
   return Date.now() - (await stat(file)).mtimeMs
 }
 
-export interface Forsaken {
+export interface DeadPeer {
   readonly mark: string
   /** Whether the dead peer ran in this pid namespace, so that its remaining tasks are visible here. */
   readonly isSeenHere: boolean
@@ -163,8 +163,8 @@ export interface Forsaken {
  * Finds this user's peers that died together with their guardians and left files in the shared directory. Other peers must clean
  * up for them: a pod's tmpfs outlives its containers, and a peer without a data directory has no next start.
  */
-export async function forsaken(memory = sharedMemory): Promise<Forsaken[]> {
-  const found: Forsaken[] = []
+export async function findDeadPeers(memory = sharedMemory): Promise<DeadPeer[]> {
+  const found: DeadPeer[] = []
   const shared = sharedDir(memory)
   for (const name of await readdir(shared).catch(() => [])) {
     const mark = name.slice(sharedPrefix.length)

@@ -19,7 +19,7 @@ import { onTerminal } from './terminal.js'
 const signalBits = 0x7f
 
 /** How a process ended. */
-export interface Exit {
+export interface ProcessExit {
   readonly code: number
   /** The number of the signal that ended the process, or 0. */
   readonly signal: number
@@ -32,7 +32,7 @@ export interface TaskProcess {
   readonly stdout: Readable | null
   readonly stderr: Readable | null
   /** Never rejects. */
-  readonly exited: Promise<Exit>
+  readonly exited: Promise<ProcessExit>
 }
 
 export interface TaskStart {
@@ -94,7 +94,7 @@ function commandOnTerminal(command: ReadyCommand, size: TerminalSize): ReadyComm
 
 interface Followed {
   readonly started: Promise<unknown>
-  readonly exited: Promise<Exit>
+  readonly exited: Promise<ProcessExit>
 }
 
 /**
@@ -104,7 +104,7 @@ interface Followed {
 function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Followed {
   // Register the group right after the spawn, so that the guardian kills it if the peer dies.
   if (child.pid !== undefined) spawned(child.pid)
-  const exited = deferred<Exit>()
+  const exited = deferred<ProcessExit>()
   let unnamed = 0
   const check = (): void => {
     if (child.exitCode === null && child.pid !== undefined) unnamed ||= (exitStatusOf(child.pid) ?? 0) & signalBits
@@ -118,7 +118,7 @@ function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Follow
 
 /** Reads the helper's reports. `reaper.ts` describes their format. */
 function followReaper(child: ChildProcess, { spawned }: TaskStart): Followed {
-  const [started, exited] = [deferred(), deferred<Exit>()]
+  const [started, exited] = [deferred(), deferred<ProcessExit>()]
   const hear = (line: string): void => {
     const [kind, text, ...words] = line.split(' ')
     const number = Number(text)

@@ -1,5 +1,5 @@
 /** Passes a tar archive on unchanged, and fails unless it is whole. Other readers accept one that is cut between two entries. */
-import { damaged, type ReadEntry, readTar } from '../tar-reader.js'
+import { damagedArchiveError, type ReadEntry, readTar } from '../tar-reader.js'
 
 /** Bounds the headers of one entry, and the zeros after the last one. */
 const bufferedBytesMax = 8 * 1024 ** 2
@@ -23,7 +23,7 @@ export async function* checkedTar(
   }
   async function* holding(): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
-      if (bufferedBytes > bufferedBytesMax) throw damaged('it has too much data outside its files')
+      if (bufferedBytes > bufferedBytesMax) throw damagedArchiveError('it has too much data outside its files')
       buffered.push(chunk)
       bufferedBytes += chunk.length
       yield chunk

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { displayPath } from './changes.js'
 
-export interface Attributes {
+export interface ExtendedAttributes {
   /** By path, the mask for a mode with which nobody gains a right when the ACL is gone. */
   readonly masks: ReadonlyMap<string, number>
   readonly warning: string | undefined
@@ -16,7 +16,7 @@ const escapes: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f',
 export const namedMax = 3
 
 /** @param tops Each path of the mirror that begins a tree, with its location on the disk. */
-export async function findAttributes(tops: Iterable<readonly [path: string, real: string]>): Promise<Attributes> {
+export async function findAttributes(tops: Iterable<readonly [path: string, real: string]>): Promise<ExtendedAttributes> {
   const masks = new Map<string, number>()
   for (const [top, real] of tops) {
     let path: string | undefined

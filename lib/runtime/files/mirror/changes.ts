@@ -8,7 +8,7 @@ export const mirrorBlockBytes = 128 * 1024
 export const zeroBlock = Buffer.alloc(mirrorBlockBytes)
 
 /** A stretch of a sparse file that is not a hole. */
-export type Extent = readonly [at: number, sizeBytes: number]
+export type FileExtent = readonly [at: number, sizeBytes: number]
 
 /** The metadata of one file, directory or link in a volume transfer. */
 export interface Entry {
@@ -39,7 +39,7 @@ export interface Top extends Pick<Entry, 'mode' | 'uid' | 'gid'> {
 }
 
 /** What the archive of an import has to fit. */
-export interface Destination {
+export interface ImportDestination {
   /** The volume holds sent files, of which tasks see one folder. */
   readonly isSent: boolean
   /** It is a path of the host, at which no directory has files. */
@@ -48,16 +48,16 @@ export interface Destination {
   readonly top?: Top | undefined
 }
 
-export type Change =
+export type MirrorChange =
   /** Precedes the inventory of an upload. */
-  | ({ readonly type: 'destination' } & Destination)
+  | ({ readonly type: 'destination' } & ImportDestination)
   /** Says what the pass leaves out, or that it reads a database while tasks may write it. */
   | { readonly type: 'warning'; readonly text: string; readonly isOfDatabase?: true }
   /** Begins an inventory. The digests that follow depend on the key. An import ends with the key of the inventory that it read. */
   | { readonly type: 'key'; readonly key: string }
   | { readonly type: 'digests'; readonly blocks: readonly (readonly [index: number, digest: string])[] }
   /** `isNew`: what the receiver has at the path is of no use. */
-  | { readonly type: 'entry'; readonly entry: Entry; readonly isNew?: boolean; readonly extents?: readonly Extent[] }
+  | { readonly type: 'entry'; readonly entry: Entry; readonly isNew?: boolean; readonly extents?: readonly FileExtent[] }
   /** Belongs to the last entry. */
   | { readonly type: 'data'; readonly at: number; readonly bytes: Buffer }
   | { readonly type: 'remove'; readonly path: string }
@@ -79,7 +79,7 @@ const frameBytesMax = 16 * 1024 * 1024
 const batchBytes = 64 * 1024
 
 /** A frame is its length, the position of its data or -1 for JSON, and the payload. */
-export function frameOf(change: Change): Buffer {
+export function frameOf(change: MirrorChange): Buffer {
   const payload = change.type === 'data' ? change.bytes : Buffer.from(JSON.stringify(change))
   const frame = Buffer.allocUnsafe(headBytes + payload.length)
   frame.writeUInt32BE(payload.length)
@@ -90,7 +90,7 @@ export function frameOf(change: Change): Buffer {
 
 /** Gathers small frames. Progress is passed on at once. */
 export async function* framesOf(
-  changes: Iterable<Change> | AsyncIterable<Change>,
+  changes: Iterable<MirrorChange> | AsyncIterable<MirrorChange>,
   leastBytes = batchBytes,
 ): AsyncGenerator<Buffer> {
   let buffered: Buffer[] = []
@@ -108,7 +108,7 @@ export async function* framesOf(
 }
 
 /** Reads to the end of the stream. @throws {PermanentMirrorError} that of the other end, or for a malformed frame */
-export async function* changesIn(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Change> {
+export async function* changesIn(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<MirrorChange> {
   let buffered: Buffer[] = []
   let [bytes, needed, hasEnded] = [0, headBytes, false]
   for await (const chunk of chunks) {
@@ -132,10 +132,10 @@ export async function* changesIn(chunks: AsyncIterable<Uint8Array> | Iterable<Ui
   if (!hasEnded || bytes > 0) throw new Error('the transfer was cut off')
 }
 
-function changeOf(at: number, payload: Buffer): Change {
+function changeOf(at: number, payload: Buffer): MirrorChange {
   if (Number.isSafeInteger(at) && at >= 0) return { type: 'data', at, bytes: payload }
   try {
-    const change = JSON.parse(payload.toString()) as Change
+    const change = JSON.parse(payload.toString()) as MirrorChange
     if (typeof change.type === 'string' && change.type !== 'data') return change
   } catch {
     // refused below

@@ -1,7 +1,7 @@
 /** What a peer may ask of a mover, and where the mover's program lies. */
 import { fileURLToPath } from 'node:url'
 import type { Top } from './changes.js'
-import type { SendOptions } from './send.js'
+import type { MirrorSendOptions } from './send.js'
 
 export type MoverCommand =
   /** The mover ends when this connection does. */
@@ -20,7 +20,7 @@ export type MoverCommand =
   | { readonly type: 'receive'; readonly bytesMax?: number | undefined }
   /** Takes a receiver's inventory. */
   | { readonly type: 'learn' }
-  | ({ readonly type: 'send'; readonly node: string } & SendOptions)
+  | ({ readonly type: 'send'; readonly node: string } & MirrorSendOptions)
 
 /** What a node has found at a volume or path before a transfer. */
 export interface RootLook {

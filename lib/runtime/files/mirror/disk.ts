@@ -3,7 +3,7 @@ import { lstatSync, readdirSync, rmdirSync, statfsSync, unlinkSync } from 'node:
 import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { PermanentMirrorError } from './changes.js'
-import { bytesOf, syncFileSystem, walk } from './walk.js'
+import { bytesOf, syncFileSystem, walkTrees } from './walk.js'
 
 const mebibyte = 1024 * 1024
 /** The disk may also hold the peer's log and other tasks' data. This much stays free, or a twentieth of a small disk. */
@@ -15,7 +15,7 @@ const flushEveryBytes = 64 * mebibyte
 const singleSyncsMax = 500
 const syncsAtOnce = 16
 
-export class Disk {
+export class ReceiverDisk {
   readonly #roots: readonly string[]
   /** Paths with one character for each byte. */
   readonly #unsynced = new Set<string>()
@@ -77,9 +77,9 @@ export class Disk {
 }
 
 /** The mover's own root lies on the engine's disk. */
-export function survey(roots: readonly string[], grafts: ReadonlyMap<string, string>) {
+export function surveyDisk(roots: readonly string[], grafts: ReadonlyMap<string, string>) {
   const places = roots.map((root) => (nearestOf(root) === root ? { usedBytes: 0, disk: diskSpaceAt(root) } : null))
-  for (const { entry, stats } of walk(roots, grafts)) {
+  for (const { entry, stats } of walkTrees(roots, grafts)) {
     const location = places[Number.parseInt(entry.path, 10)]
     if (location && entry.type !== 'hard-link') location.usedBytes += Number(stats.blocks) * 512
   }

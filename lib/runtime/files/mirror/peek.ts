@@ -3,7 +3,7 @@ import type { Dirent } from 'node:fs'
 import { opendir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 
-export interface Peek {
+export interface DirectorySummary {
   readonly isEmpty: boolean
   /** The directory with a database's marker file, relative to the root. */
   readonly database?: string
@@ -16,7 +16,7 @@ const depthMax = 2
 const limits = { directories: 32, entries: 4_096 }
 
 /** Follows no link, because tasks have made them. @param markers The names of databases' marker files. */
-export async function peekAt(root: string, markers: readonly string[]): Promise<Peek> {
+export async function peekAt(root: string, markers: readonly string[]): Promise<DirectorySummary> {
   const { blocks, bsize } = await statfs(root)
   const [queue, diskBytes] = [[{ path: '', depth: 0 }], blocks * bsize]
   for (const { path, depth } of queue) {

@@ -4,27 +4,27 @@ import { randomBytes } from 'node:crypto'
 import * as fs from 'node:fs'
 import { dirname } from 'node:path'
 import {
-  type Change,
   concurrentImportMessage,
   displayPath,
   type Entry,
   isAtOrBelow,
+  type MirrorChange,
   mirrorBlockBytes,
   PermanentMirrorError,
   parentOf,
 } from './changes.js'
-import { Disk, lstatIn, removeTree } from './disk.js'
+import { lstatIn, ReceiverDisk, removeTree } from './disk.js'
 import { digestOf } from './remote-index.js'
-import { bytesOf, type Grafts, walk } from './walk.js'
+import { bytesOf, type NestedMounts, walkTrees } from './walk.js'
 
 const { O_RDWR, O_CREAT, O_NOFOLLOW } = fs.constants
 const pageBytes = 4_096
 const digestsAtOnce = 1_024
 
-export class Receiver {
+export class MirrorReceiver {
   readonly #roots: readonly string[]
-  readonly #grafts: Grafts
-  readonly #disk: Disk
+  readonly #grafts: NestedMounts
+  readonly #disk: ReceiverDisk
   /** Paths that are real directories, as are all their parents. */
   readonly #directories = new Set<string>()
   /** Directories get their modes and times last. */
@@ -35,20 +35,20 @@ export class Receiver {
   /** Of the last inventory. */
   #key: string | undefined
 
-  constructor(roots: readonly string[], grafts: Grafts = new Map()) {
+  constructor(roots: readonly string[], grafts: NestedMounts = new Map()) {
     this.#roots = roots
     // The innermost graft comes first.
     this.#grafts = new Map([...grafts].sort(([a], [b]) => b.length - a.length))
-    this.#disk = new Disk([...roots, ...grafts.values()])
+    this.#disk = new ReceiverDisk([...roots, ...grafts.values()])
   }
 
   /** An earlier receiver may have died before its sync, so everything that is listed counts as unsynced. */
-  *inventory(): Generator<Change> {
+  *inventory(): Generator<MirrorChange> {
     const key = randomBytes(16)
     this.#key = key.toString('hex')
     yield { type: 'key', key: this.#key }
     this.#storedBytes = 0
-    for (const { entry, usedBytes, blocks } of walk(this.#roots, this.#grafts)) {
+    for (const { entry, usedBytes, blocks } of walkTrees(this.#roots, this.#grafts)) {
       this.#touch(entry.path)
       this.#storedBytes += usedBytes
       yield { type: 'entry', entry }
@@ -64,8 +64,11 @@ export class Receiver {
   }
 
   /** Yields the sender's progress and warnings, and its `end` once everything is on the disk. @throws {PermanentMirrorError} */
-  async *receive(changes: AsyncIterable<Change> | Iterable<Change>, bytesMax = Number.POSITIVE_INFINITY): AsyncGenerator<Change> {
-    let end: Extract<Change, { type: 'end' }> | undefined
+  async *receive(
+    changes: AsyncIterable<MirrorChange> | Iterable<MirrorChange>,
+    bytesMax = Number.POSITIVE_INFINITY,
+  ): AsyncGenerator<MirrorChange> {
+    let end: Extract<MirrorChange, { type: 'end' }> | undefined
     let [writtenBytes, isFirst] = [0, true]
     try {
       for await (const change of changes) {

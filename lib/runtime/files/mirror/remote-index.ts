@@ -1,6 +1,6 @@
 /** What a sender knows of the receiver's files. It turns the sender's files into the changes that the receiver lacks. No I/O. */
 import { createCipheriv, randomBytes } from 'node:crypto'
-import { type Change, type Destination, type Entry, isZero, mirrorBlockBytes } from './changes.js'
+import { type Entry, type ImportDestination, isZero, type MirrorChange, mirrorBlockBytes } from './changes.js'
 
 interface Known {
   readonly entry: Entry
@@ -27,7 +27,7 @@ export function digestOf(key: Buffer, block: Buffer): string | undefined {
 
 export class RemoteIndex {
   /** Of an upload, if the leader has sent it. */
-  destination: Destination | undefined
+  destination: ImportDestination | undefined
   readonly #known = new Map<string, Known>()
   #key = randomBytes(16)
   #pass = 1
@@ -35,7 +35,7 @@ export class RemoteIndex {
   #changedBytes = 0
 
   /** An index of the files that an inventory lists. */
-  static async of(inventory: AsyncIterable<Change> | Iterable<Change>): Promise<RemoteIndex> {
+  static async of(inventory: AsyncIterable<MirrorChange> | Iterable<MirrorChange>): Promise<RemoteIndex> {
     const remote = new RemoteIndex()
     let digests = new Map<number, string>()
     for await (const change of inventory) {
@@ -62,7 +62,7 @@ export class RemoteIndex {
   }
 
   /** Parents come before their children. Every block of a file must follow. */
-  enter(entry: Entry, signature?: string): readonly Change[] {
+  enter(entry: Entry, signature?: string): readonly MirrorChange[] {
     const was = this.#known.get(entry.path)
     // An archive may name a file twice, and the first may have got hard links.
     const isRetained = was?.entry.type === entry.type && (was.pass < this.#pass || entry.type === 'directory')
@@ -77,7 +77,7 @@ export class RemoteIndex {
   }
 
   /** @param bytes A whole block, or the end of the file. */
-  block(at: number, bytes: Buffer): readonly Change[] {
+  block(at: number, bytes: Buffer): readonly MirrorChange[] {
     const file = this.#file
     if (file === undefined) return []
     const { entry, digests } = file.known
@@ -88,7 +88,7 @@ export class RemoteIndex {
     if (digest === undefined) digests.delete(index)
     else digests.set(index, digest)
     this.#changedBytes += bytes.length
-    const data: Change = { type: 'data', at, bytes }
+    const data: MirrorChange = { type: 'data', at, bytes }
     if (file.isAnnounced) return [data]
     file.isAnnounced = true
     return [{ type: 'entry', entry }, data]
@@ -99,7 +99,7 @@ export class RemoteIndex {
   }
 
   /** Cuts a file down to its new size, ahead of its turn in the pass. */
-  shorten({ path, type, sizeBytes }: Entry): readonly Change[] {
+  shorten({ path, type, sizeBytes }: Entry): readonly MirrorChange[] {
     const was = this.#known.get(path)
     if (type !== 'file' || was === undefined || was.entry.sizeBytes <= sizeBytes) return []
     const [entry, { digests, pass }] = [{ ...was.entry, sizeBytes }, was]
@@ -109,13 +109,13 @@ export class RemoteIndex {
     return [{ type: 'entry', entry }]
   }
 
-  remove(path: string): Change {
+  remove(path: string): MirrorChange {
     this.#known.delete(path)
     return { type: 'remove', path }
   }
 
   /** Removes what this pass has not met. */
-  *end(totalBytes: number): Generator<Change> {
+  *end(totalBytes: number): Generator<MirrorChange> {
     for (const [path, { pass }] of this.#known) if (pass !== this.#pass) yield this.remove(path)
     const changedBytes = this.#changedBytes
     this.#pass++

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { PermanentMirrorError } from './changes.js'
 import { digestOf } from './remote-index.js'
-import { walk } from './walk.js'
+import { walkTrees } from './walk.js'
 
 /** A seal finds accidents. A person who can change a copy can also change its seal, so the key is no secret. */
 const key = Buffer.alloc(16)
@@ -22,7 +22,7 @@ export function checkSeals(roots: readonly string[]): void {
 /** Covers names and contents. Times and owners may change when an engine's directory is moved. */
 function checksumOf(root: string): string {
   const hash = createHash('sha256')
-  for (const { entry, blocks } of walk([root])) {
+  for (const { entry, blocks } of walkTrees([root])) {
     hash.update(JSON.stringify([entry.path, entry.type, entry.sizeBytes, entry.link]))
     for (const [, bytes] of blocks()) hash.update(digestOf(key, bytes) ?? '-')
   }

@@ -1,13 +1,13 @@
 /** One pass over the sender's files. */
 
 import { type BigIntStats, existsSync, statfsSync } from 'node:fs'
-import type { Attributes } from './attributes.js'
-import { type Change, displayPath, type Extent, isZero, PermanentMirrorError } from './changes.js'
+import type { ExtendedAttributes } from './attributes.js'
+import { displayPath, type FileExtent, isZero, type MirrorChange, PermanentMirrorError } from './changes.js'
 import { isOfDatabase } from './databases.js'
 import type { RemoteIndex } from './remote-index.js'
-import { type Grafts, type Reading, syncFileSystem, walk } from './walk.js'
+import { type FileRead, type NestedMounts, syncFileSystem, walkTrees } from './walk.js'
 
-export interface SendOptions {
+export interface MirrorSendOptions {
   /** Another pass may follow, so this pass prepares to skip what does not change. */
   readonly isEarly?: boolean
   /** A sparse file's entry lists its extents, which an archive needs before the data. */
@@ -17,8 +17,8 @@ export interface SendOptions {
 }
 
 interface Source {
-  readonly grafts?: Grafts
-  readonly attributes?: Attributes
+  readonly grafts?: NestedMounts
+  readonly attributes?: ExtendedAttributes
 }
 
 /** ext4, XFS and Btrfs. They change a file's ctime at the first write to a mapped page after a sync. tmpfs never does. */
@@ -28,14 +28,18 @@ const coarseMs = 2_000
 const progressEveryMs = 250
 
 /** @throws {PermanentMirrorError} */
-export function* send(roots: readonly string[], remote: RemoteIndex, options: SendOptions & Source = {}): Generator<Change> {
+export function* sendChanges(
+  roots: readonly string[],
+  remote: RemoteIndex,
+  options: MirrorSendOptions & Source = {},
+): Generator<MirrorChange> {
   const { isEarly, withExtents, grafts, attributes } = options
   if (!roots.every((root) => existsSync(root))) throw new PermanentMirrorError('the data is missing')
   let totalBytes = 0
   const obsolete = new Set(isEarly ? remote.paths() : [])
-  const cuts: Change[] = []
+  const cuts: MirrorChange[] = []
   let seeksDatabase = options.isLive
-  for (const found of isEarly || withExtents ? walk(roots, grafts) : []) {
+  for (const found of isEarly || withExtents ? walkTrees(roots, grafts) : []) {
     const { entry, usedBytes } = found
     if (seeksDatabase && isOfDatabase(found)) {
       seeksDatabase = false
@@ -51,7 +55,7 @@ export function* send(roots: readonly string[], remote: RemoteIndex, options: Se
     isEarly &&
     [...roots, ...(grafts?.values() ?? [])].every((root) => truthfulSystems.has(statfsSync(root).type) && syncFileSystem(root))
   let [doneBytes, reportAtMs] = [0, 0]
-  const progress = (moreBytes: number): readonly Change[] => {
+  const progress = (moreBytes: number): readonly MirrorChange[] => {
     if (performance.now() < reportAtMs) return []
     reportAtMs = performance.now() + progressEveryMs
     return [{ type: 'progress', doneBytes: Math.round(doneBytes + moreBytes), totalBytes }]
@@ -60,7 +64,7 @@ export function* send(roots: readonly string[], remote: RemoteIndex, options: Se
   yield* progress(0)
   for (const path of obsolete) yield remote.remove(path)
   yield* cuts
-  for (const found of walk(roots, grafts)) {
+  for (const found of walkTrees(roots, grafts)) {
     const { stats, usedBytes } = found
     const mask = attributes?.masks.get(found.entry.path)
     yield* progress(0)
@@ -89,7 +93,7 @@ function signatureOf({ ino, size, ctimeNs }: BigIntStats): string {
   return `${ino} ${size} ${ctimeNs}`
 }
 
-function extentsOf({ blocks }: Reading): readonly Extent[] {
+function extentsOf({ blocks }: FileRead): readonly FileExtent[] {
   const extents: [number, number][] = []
   for (const [at, bytes] of blocks()) {
     if (isZero(bytes)) continue

@@ -7,24 +7,24 @@ import { once } from 'node:events'
 import { chmodSync, lstatSync, readdirSync, statfsSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { pipeline } from 'node:stream/promises'
-import { type Attributes, findAttributes } from './attributes.js'
-import { type Change, changesIn, frameOf, framesOf, PermanentMirrorError } from './changes.js'
+import { type ExtendedAttributes, findAttributes } from './attributes.js'
+import { changesIn, frameOf, framesOf, type MirrorChange, PermanentMirrorError } from './changes.js'
 import { commandBytes, type MoverCommand, type RootLook } from './commands.js'
-import { removeTree, survey } from './disk.js'
+import { removeTree, surveyDisk } from './disk.js'
 import { peekAt } from './peek.js'
-import { Receiver } from './receiver.js'
+import { MirrorReceiver } from './receiver.js'
 import { RemoteIndex } from './remote-index.js'
 import { checkSeals, writeSeals } from './seal.js'
-import { send } from './send.js'
-import { walk } from './walk.js'
+import { sendChanges } from './send.js'
+import { walkTrees } from './walk.js'
 
 const [socketPath = '', ...roots] = process.argv.slice(2)
 /** A checkout or a new file system brings these into a directory that has no data. */
 const placeholders = new Set(['.gitkeep', '.gitignore', '.keep', 'lost+found'])
-const end: Change = { type: 'end', totalBytes: 0, changedBytes: 0 }
+const end: MirrorChange = { type: 'end', totalBytes: 0, changedBytes: 0 }
 const grafts = new Map(JSON.parse(process.env.GRAFTS ?? '[]') as readonly [string, string][])
-const receiver = new Receiver(roots, grafts)
-let attributes: Attributes | undefined
+const receiver = new MirrorReceiver(roots, grafts)
+let attributes: ExtendedAttributes | undefined
 let remote = new RemoteIndex()
 let queueTail: Promise<unknown> = Promise.resolve()
 // The peer may die before it connects.
@@ -62,14 +62,14 @@ async function* respond(command: MoverCommand, socket: Socket): AsyncGenerator<B
   }
 }
 
-async function* carryOut(command: MoverCommand, input: AsyncIterable<Change>): AsyncGenerator<Change> {
+async function* carryOut(command: MoverCommand, input: AsyncIterable<MirrorChange>): AsyncGenerator<MirrorChange> {
   if (command.type === 'list') return yield* receiver.inventory()
   if (command.type === 'receive') return yield* receiver.receive(input, command.bytesMax)
   if (command.type === 'send') {
     // Tasks wait for the last pass. It does not repeat a search that has just found nothing.
     if (command.isEarly || attributes === undefined || attributes.masks.size > 0)
       attributes = await findAttributes([...roots.map((root, index) => [String(index), root] as const), ...grafts])
-    return yield* send(roots, remote, { ...command, grafts, attributes })
+    return yield* sendChanges(roots, remote, { ...command, grafts, attributes })
   }
   if (command.type === 'learn') remote = await RemoteIndex.of(input)
   if (command.type === 'look') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(roots.map(inspectRoot))) }
@@ -79,12 +79,12 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<Change>): A
       at: 0,
       bytes: Buffer.from(JSON.stringify(await Promise.all(roots.map((root) => peekAt(root, command.markers))))),
     }
-  if (command.type === 'survey') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(survey(roots, grafts))) }
+  if (command.type === 'survey') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(surveyDisk(roots, grafts))) }
   if (command.type === 'seal') writeSeals(roots)
   if (command.type === 'check') checkSeals(roots)
   if (command.type === 'clear') {
     // The walk refuses a root with another file system in it.
-    for (const _found of walk(roots));
+    for (const _found of walkTrees(roots));
     for (const root of roots) removeTree(Buffer.from(root).toString('latin1'))
   }
   yield end

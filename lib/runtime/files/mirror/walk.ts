@@ -13,13 +13,13 @@ import {
 } from 'node:fs'
 import { displayPath, type Entry, mirrorBlockBytes, PermanentMirrorError, parentOf } from './changes.js'
 
-export interface Reading {
+export interface FileRead {
   readonly entry: Entry
   /** The blocks of a file, in one buffer that is reused. Valid until the walk goes on. Bytes that have vanished count as zeros. */
   blocks(): Iterable<readonly [at: number, bytes: Buffer]>
 }
 
-export interface Found extends Reading {
+export interface WalkedFile extends FileRead {
   readonly stats: BigIntStats
   /** The space that the content takes. */
   readonly usedBytes: number
@@ -27,11 +27,11 @@ export interface Found extends Reading {
    * Opens a file before it describes it, so that a removal or a rename no longer affects the content. Yields nothing if the file
    * has vanished, and another reading whenever it was truncated during the last one. @throws {PermanentMirrorError} if that never ends
    */
-  readings(): Iterable<Reading>
+  readings(): Iterable<FileRead>
 }
 
 /** By path, the directories that stand in for a part of a tree, as a volume does that is mounted inside another. */
-export type Grafts = ReadonlyMap<string, string>
+export type NestedMounts = ReadonlyMap<string, string>
 
 const { O_RDONLY, O_NOFOLLOW, O_DIRECTORY, O_NONBLOCK } = constants
 const readingsMax = 10
@@ -42,7 +42,7 @@ export function bytesOf(path: string): Buffer {
 }
 
 /** Parents first, names in order. Missing roots and sockets are left out. @throws {PermanentMirrorError} */
-export function* walk(roots: readonly string[], grafts: Grafts = new Map()): Generator<Found> {
+export function* walkTrees(roots: readonly string[], grafts: NestedMounts = new Map()): Generator<WalkedFile> {
   for (const [index, root] of roots.entries()) {
     const stats = lstatSync(root, { bigint: true, throwIfNoEntry: false })
     if (stats?.isSymbolicLink())
@@ -54,13 +54,13 @@ export function* walk(roots: readonly string[], grafts: Grafts = new Map()): Gen
 }
 
 interface Tree {
-  readonly grafts: Grafts
+  readonly grafts: NestedMounts
   readonly device: bigint
   /** The first path of each inode that has several. */
   readonly linked: Map<string, string>
 }
 
-function* visit(at: Buffer, path: string, tree: Tree): Generator<Found> {
+function* visit(at: Buffer, path: string, tree: Tree): Generator<WalkedFile> {
   const stats = unlessGone(() => lstatSync(at, { bigint: true }))
   if (stats === undefined || stats.isSocket()) return
   if (stats.isBlockDevice() || stats.isCharacterDevice())
@@ -115,7 +115,7 @@ function inodeOf({ dev, ino, birthtimeNs }: BigIntStats): string {
   return `${dev} ${ino} ${birthtimeNs}`
 }
 
-function* readingsOf(at: Buffer, path: string, listed: BigIntStats, tree: Tree): Generator<Reading> {
+function* readingsOf(at: Buffer, path: string, listed: BigIntStats, tree: Tree): Generator<FileRead> {
   // No hard link may refer to this path unless it still has the inode.
   tree.linked.delete(inodeOf(listed))
   const fd = openFile(at)

@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net'
 import type { Clock } from '../../../base/clock.js'
 import type { HostPort } from '../../../base/host-port.js'
 import type { Balancer } from '../../discovery/index.js'
-import type { Destination } from '../destination.js'
+import type { ServiceDestination } from '../destination.js'
 import { type Gateway, type GatewayReply, lineOf, readLine } from '../gateway-protocol.js'
 
 export interface PoolDeps {
@@ -47,7 +47,7 @@ export class ServicePool {
   }
 
   /** The socket returns to the pool when it emits `free`, as with Node's own agent. @throws {Error} if no task accepts */
-  async take(to: Destination, wakeMs?: number): Promise<Socket> {
+  async take(to: ServiceDestination, wakeMs?: number): Promise<Socket> {
     const { balancer, clock } = this.#deps
     const preferred = balancer.pick(to, clock.now())?.id
     const idle = [...(this.#idle.get(keyOf(preferred, to)) ?? [])].findLast(({ socket }) => socket.writable)
@@ -80,7 +80,7 @@ export class ServicePool {
     this.#uncounted.set(task, (this.#uncounted.get(task) ?? 0) + 1)
   }
 
-  async #connect(to: Destination, preferred: string | undefined, wakeMs: number | undefined): Promise<Connection> {
+  async #connect(to: ServiceDestination, preferred: string | undefined, wakeMs: number | undefined): Promise<Connection> {
     const { balancer, clock, openGateway } = this.#deps
     const { port, token } = await openGateway()
     const socket = connect({ host: '127.0.0.1', port, noDelay: true }).on('error', ignore)
@@ -153,7 +153,7 @@ function retire(connection: Connection): void {
   if (!connection.isBusy) connection.socket.destroy()
 }
 
-function keyOf(task: string | undefined, { port }: Destination): string {
+function keyOf(task: string | undefined, { port }: ServiceDestination): string {
   return `${task} ${port.name} ${port.target}`
 }
 

@@ -18,14 +18,14 @@ import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
 import type { TaskTraffic } from '../../agent/index.js'
 import { Catalog } from '../../discovery/catalog.js'
 import type { Unit } from '../../drivers/driver.js'
-import type { Call } from '../channel.js'
+import type { RemoteCall } from '../channel.js'
 import { type FoundProxy, findProxies } from '../find-proxies.js'
-import { type Member, type OtherNodes, otherNodesOf, type Undiallable } from '../other-nodes.js'
+import { type NodeMember, type OtherNodes, otherNodesOf, type Undiallable } from '../other-nodes.js'
 import type { LocalTask } from '../proxy/local-tasks.js'
 import type { NodeProxy, PeerCalls, ProxyIdentity, ProxyMetrics } from '../proxy/node-proxy.js'
 import { SocketDir } from '../socket-dir.js'
 import { buildOf, type StartedProxy, startProxy } from '../start-proxy.js'
-import { type Ticket, Tickets } from '../tickets.js'
+import { type TunnelTicket, TunnelTickets } from '../tickets.js'
 import { AccessLogs } from './access-logs.js'
 import { NodeNames, type NodeNamesDeps } from './node-names.js'
 import { ProxyTraffic } from './proxy-traffic.js'
@@ -55,7 +55,7 @@ export interface IngressDeps extends Pick<NodeNamesDeps, 'listed'> {
     readonly logger: Logger
   }
   readonly pool: LinkPool
-  readonly membership: { members(): readonly Member[]; observe(changed: () => void): () => void }
+  readonly membership: { members(): readonly NodeMember[]; observe(changed: () => void): () => void }
   readonly clock: Clock
   readonly random: Random
 }
@@ -77,7 +77,7 @@ export class Ingress implements TaskTraffic {
   readonly traffic = new ProxyTraffic((pid) => [...this.#started].some((proxy) => (proxy.pid ?? process.pid) === pid))
   readonly #deps: IngressDeps
   readonly #ports: TaskPorts
-  readonly #tickets: Tickets
+  readonly #tickets: TunnelTickets
   readonly #accessLogs: AccessLogs
   readonly #tasks = new Map<string, LocalTask>()
   /** The latest ACME challenge of each host, for a proxy that starts before the authority has fetched it. */
@@ -113,7 +113,7 @@ export class Ingress implements TaskTraffic {
       atMost: (timeoutMs, response, signal) => this.#atMost(timeoutMs, response, signal),
       silentNodes: () => (this.#silentNodes ??= this.#otherNodes().silentNodes),
     })
-    this.#tickets = new Tickets({
+    this.#tickets = new TunnelTickets({
       pool: deps.pool,
       clock: deps.clock,
       trustedNetwork: deps.options.trustedNetwork,
@@ -148,7 +148,7 @@ export class Ingress implements TaskTraffic {
   }
 
   /** Calls the proxy, and starts it if none runs. @throws {SkeinError} ERR_SKEIN_STOPPED; an Error if the call fails */
-  readonly call: Call<NodeProxy> = async (method, ...args) => {
+  readonly call: RemoteCall<NodeProxy> = async (method, ...args) => {
     this.#startProxy()
     if (this.#proxy === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'the peer stops', { what: 'proxy' })
     return await this.#proxy.call(method, ...args)
@@ -224,7 +224,7 @@ export class Ingress implements TaskTraffic {
   }
 
   /** Lets another node open a tunnel to this node. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-  issueTicket(node: string, request: unknown): Ticket {
+  issueTicket(node: string, request: unknown): TunnelTicket {
     return this.#tickets.issue(node, request)
   }
 

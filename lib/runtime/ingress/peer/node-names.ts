@@ -6,13 +6,13 @@ import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
 import type { TaskNames } from '../../agent/index.js'
 import type { NamedContainer } from '../../drivers/container-names.js'
 import { ServiceClients, type ServiceClientsDeps } from '../app/service-clients.js'
-import type { Call } from '../channel.js'
+import type { RemoteCall } from '../channel.js'
 import type { NodeProxy, ProxyState } from '../proxy/node-proxy.js'
 import { type AddressesDeps, LocalAddresses } from './local-addresses.js'
 
 export interface NodeNamesDeps extends AddressesDeps, Omit<ServiceClientsDeps, 'openGateway' | 'openAddress' | 'countRequests'> {
   /** Calls the proxy, and starts it if none runs. */
-  readonly call: Call<NodeProxy>
+  readonly call: RemoteCall<NodeProxy>
   /** Resolves with undefined if the call fails or takes too long. */
   atMost<T>(timeoutMs: number, response: Promise<T>, signal?: AbortSignal): Promise<T | undefined>
 }

@@ -1,5 +1,5 @@
 /** The latest traffic reports of this node's proxies. A retired proxy reports too, until its last connection ends. Pure. */
-import { addTraffic, type NodeTraffic, noTraffic, type Traffic } from '../../../model/tasks/usage.js'
+import { addTraffic, type NodeTraffic, noTraffic, type TrafficSample } from '../../../model/tasks/usage.js'
 
 /** A proxy with traffic reports every second. A shorter time would drop the metrics of an overloaded proxy. */
 const silentMs = 5_000
@@ -8,21 +8,21 @@ export class ProxyTraffic {
   /** Called after each report. */
   onReport: (() => void) | undefined
   /** By the proxy's process id. A proxy without traffic has no entry, and sends no reports. */
-  readonly #reports = new Map<number, { readonly byId: ReadonlyMap<string, Traffic>; readonly atMs: number }>()
+  readonly #reports = new Map<number, { readonly byId: ReadonlyMap<string, TrafficSample>; readonly atMs: number }>()
   readonly #isRunning: (pid: number) => boolean
 
   constructor(isRunning: (pid: number) => boolean) {
     this.#isRunning = isRunning
   }
 
-  take(pid: number, byId: ReadonlyMap<string, Traffic>, nowMs: number): void {
+  take(pid: number, byId: ReadonlyMap<string, TrafficSample>, nowMs: number): void {
     if (byId.size === 0) this.#reports.delete(pid)
     else this.#reports.set(pid, { byId, atMs: nowMs })
     this.onReport?.()
   }
 
   read(nowMs: number): NodeTraffic {
-    const byId = new Map<string, Traffic>()
+    const byId = new Map<string, TrafficSample>()
     let isBlind = false
     for (const [pid, report] of this.#reports) {
       if (!this.#isRunning(pid)) this.#reports.delete(pid)

@@ -2,24 +2,24 @@
 
 import type { CatalogService } from '../../../model/traffic/catalog.js'
 import type { Balancer, Catalog } from '../../discovery/index.js'
-import type { Counters } from './counters.js'
+import type { IngressCounters } from './counters.js'
 import type { Dialer } from './dialer.js'
-import type { Listeners } from './listeners.js'
+import type { PortListeners } from './listeners.js'
 import type { LocalTasks, TaskConnection } from './local-tasks.js'
 import type { OpenConnections } from './open-connections.js'
-import type { Sleepers } from './sleepers.js'
-import type { Sockets } from './sockets.js'
+import type { SleepingServices } from './sleeping-services.js'
+import type { ListeningSockets } from './sockets.js'
 
 export interface ProxyContext {
   readonly catalog: Catalog
   readonly balancer: Balancer
   readonly dialer: Dialer
-  readonly listeners: Listeners
-  readonly sockets: Sockets
+  readonly listeners: PortListeners
+  readonly sockets: ListeningSockets
   readonly local: LocalTasks
-  readonly sleepers: Sleepers
-  readonly passages: OpenConnections<Passage>
-  readonly counters: Counters
+  readonly sleepers: SleepingServices
+  readonly passages: OpenConnections<ProxiedConnection>
+  readonly counters: IngressCounters
   warn(message: string): void
   /** Whether the forwarded headers and the PROXY header of a client at this address are trusted. */
   readonly isTrusted: (address: string) => boolean
@@ -28,7 +28,7 @@ export interface ProxyContext {
 }
 
 /** A request or a connection that passes through this node. A stopping node waits for these, and for no other client. */
-export interface Passage extends TaskConnection {
+export interface ProxiedConnection extends TaskConnection {
   /** As it was at the start, because the service may be removed meanwhile. */
   readonly service: CatalogService | undefined
   /** It comes through a tunnel, and the node at the other end counts it as traffic. */

@@ -1,5 +1,5 @@
 /** Counts events. `peer.metrics()` shows each count as `skein_ingress_NAME_total`. */
-export class Counters {
+export class IngressCounters {
   readonly #counts = new Map<string, number>()
 
   add(name: string): void {

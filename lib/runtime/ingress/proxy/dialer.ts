@@ -7,15 +7,15 @@ import { messageOf } from '../../../base/errors.js'
 import type { CatalogTask } from '../../../model/traffic/catalog.js'
 import { holdMsMax } from '../../../model/traffic/http-route.js'
 import { type Balancer, CanaryCounter, type Catalog, TrafficCounter } from '../../discovery/index.js'
-import type { Destination } from '../destination.js'
-import type { Counters } from './counters.js'
-import { Holds } from './holds.js'
+import type { ServiceDestination } from '../destination.js'
+import type { IngressCounters } from './counters.js'
+import { TrafficHolds } from './holds.js'
 import type { LocalTasks } from './local-tasks.js'
-import type { Sleepers } from './sleepers.js'
-import type { Notice } from './tunnel/tunnel.js'
-import type { Tunnels } from './tunnel/tunnels.js'
+import type { SleepingServices } from './sleeping-services.js'
+import type { TunnelNotice } from './tunnel/tunnel.js'
+import type { TunnelPool } from './tunnel/tunnels.js'
 
-export interface Connected {
+export interface DialedTask {
   /** Task id. */
   readonly task: string
   /** Bytes for TCP, whole datagrams for UDP. The task's drain waits until this stream has closed. */
@@ -27,9 +27,9 @@ export interface DialerDeps {
   readonly catalog: Catalog
   readonly balancer: Balancer
   readonly local: LocalTasks
-  readonly tunnels: Pick<Tunnels, 'to'>
-  readonly counters: Counters
-  readonly sleepers: Sleepers
+  readonly tunnels: Pick<TunnelPool, 'to'>
+  readonly counters: IngressCounters
+  readonly sleepers: SleepingServices
 }
 
 type Located = Pick<CatalogTask, 'id' | 'node' | 'address'>
@@ -46,7 +46,7 @@ const noneReady = 'no task is ready'
 const pauseMs = { first: 10, most: 200 }
 
 export class Dialer {
-  readonly holds = new Holds()
+  readonly holds = new TrafficHolds()
   readonly traffic = new TrafficCounter(performance.now())
   readonly canaries: CanaryCounter
   readonly #deps: DialerDeps
@@ -65,7 +65,7 @@ export class Dialer {
    * @param client Dialling ends early once the client is destroyed.
    * @throws {Error} with the last reason, if no task accepts within `holdMs`, or the time that the service has to wake
    */
-  async dial(to: Destination, client?: { readonly destroyed: boolean }): Promise<Connected> {
+  async dial(to: ServiceDestination, client?: { readonly destroyed: boolean }): Promise<DialedTask> {
     const { catalog, counters, sleepers } = this.#deps
     if (!to.isRepeat) this.traffic.arrived(to.service)
     if (this.holds.has(to.service)) {
@@ -117,7 +117,7 @@ export class Dialer {
   }
 
   /** One attempt at one task. The balancer avoids a task that fails, but does not count this connection as load. */
-  open({ id, node, address }: Located, { service, port, carries = 'tcp', isSibling }: Destination): Promise<Duplex> {
+  open({ id, node, address }: Located, { service, port, carries = 'tcp', isSibling }: ServiceDestination): Promise<Duplex> {
     const { node: self, local, tunnels, balancer, sleepers } = this.#deps
     const beganMs = performance.now()
     const request = { task: id, port, carries, isLastResort: balancer.isAvoided(id, beganMs), ...(isSibling && { isSibling }) }
@@ -162,13 +162,13 @@ export class Dialer {
   }
 
   /** Takes a notice from the task's own node. */
-  notice(task: string, notice: Exclude<Notice, 'closeStreams'>): void {
+  notice(task: string, notice: Exclude<TunnelNotice, 'closeStreams'>): void {
     if (notice === 'draining') this.#deps.balancer.withdraw(task)
     else this.#deps.balancer.avoid(task, performance.now() + unhealthyMs)
     this.#notify(task)
   }
 
-  #pick(to: Destination, nowMs: number, tried: ReadonlySet<string> | undefined): Located | undefined {
+  #pick(to: ServiceDestination, nowMs: number, tried: ReadonlySet<string> | undefined): Located | undefined {
     const { node, catalog, balancer, local } = this.#deps
     if (to.task === undefined) {
       const choice = to.prefersLocal ? { ...to, near: node } : to
@@ -178,7 +178,7 @@ export class Dialer {
     return local.all.has(to.task) ? { id: to.task, node, address: '' } : catalog.task(to.task)
   }
 
-  async #openCounted(task: Located, to: Destination): Promise<Duplex> {
+  async #openCounted(task: Located, to: ServiceDestination): Promise<Duplex> {
     const { balancer } = this.#deps
     const uncount = (): void => balancer.count(task.id, -1)
     balancer.count(task.id, 1)

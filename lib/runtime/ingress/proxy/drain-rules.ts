@@ -1,8 +1,8 @@
 /** Which connections a stopping task or peer waits for. Pure. */
 import { defaultDrainMs } from '../../../model/traffic/port.js'
-import type { Carries } from '../destination.js'
+import type { TrafficKind } from '../destination.js'
 
-export interface Drain {
+export interface ConnectionDrain {
   /** The service's own drain time. */
   readonly drainMs: number | undefined
   /** New clients are turned away while this drain lasts: no other task can serve, or the peer's ports are closed. */
@@ -10,7 +10,7 @@ export interface Drain {
   readonly elapsedMs: number
 }
 
-export interface Activity {
+export interface ConnectionActivity {
   /** The time since a byte passed in either direction. */
   readonly silentMs: number
   /** The time in which both ends have begun to send, as for a query and its response. It keeps growing during a one-way transfer. */
@@ -25,7 +25,11 @@ const conversationGraceMs = 3_000
 const streamGraceMs = 1_000
 
 /** Whether the drain goes on because of this connection. */
-export function waitsFor({ drainMs, isOutage, elapsedMs }: Drain, carries: Carries, { silentMs, exchangeMs }: Activity): boolean {
+export function waitsFor(
+  { drainMs, isOutage, elapsedMs }: ConnectionDrain,
+  carries: TrafficKind,
+  { silentMs, exchangeMs }: ConnectionActivity,
+): boolean {
   if (drainMs !== undefined) return elapsedMs < drainMs
   if (elapsedMs >= defaultDrainMs) return false
   if (!isOutage || carries === 'http') return true
@@ -34,6 +38,6 @@ export function waitsFor({ drainMs, isOutage, elapsedMs }: Drain, carries: Carri
 }
 
 /** Whether upgraded connections and event streams are closed now. They never end by themselves, and their clients reconnect. */
-export function closesStreams({ drainMs, isOutage, elapsedMs }: Drain): boolean {
+export function closesStreams({ drainMs, isOutage, elapsedMs }: ConnectionDrain): boolean {
   return drainMs === undefined && isOutage && elapsedMs >= streamGraceMs
 }

@@ -1,6 +1,6 @@
 /** Waits for connections before a task or this node stops. `drain-rules` decides which connections count. */
-import type { Passage, ProxyContext } from './context.js'
-import { type Activity, closesStreams, type Drain, waitsFor } from './drain-rules.js'
+import type { ProxiedConnection, ProxyContext } from './context.js'
+import { type ConnectionActivity, type ConnectionDrain, closesStreams, waitsFor } from './drain-rules.js'
 import type { LocalTask } from './local-tasks.js'
 import { activityOf } from './splice.js'
 
@@ -12,10 +12,10 @@ export interface DirectConnections {
   /** Resolves when new connections to the task take the proxy. */
   closeDirect(task: string): Promise<void>
   /** Undefined if there is none. */
-  directActivityOf(task: string): Promise<Activity | undefined>
+  directActivityOf(task: string): Promise<ConnectionActivity | undefined>
 }
 
-export class Drains {
+export class ConnectionDrainer {
   readonly #context: ProxyContext
   readonly #closeStreamsEverywhere: (task: string) => void
   readonly #direct: DirectConnections
@@ -87,17 +87,17 @@ export class Drains {
   }
 
   /** The end of the proxy cuts a connection, which a stop signal does not. So silence counts only from the start of the stop. */
-  #delaysNode(passage: Passage): boolean {
+  #delaysNode(passage: ProxiedConnection): boolean {
     const drain = this.#drainOf(passage)
     const { silentMs, exchangeMs } = activityOf(passage.socket)
     return waitsFor(drain, passage.carries, { silentMs: Math.min(silentMs, drain.elapsedMs), exchangeMs })
   }
 
-  #drainOf({ service }: Passage): Drain {
+  #drainOf({ service }: ProxiedConnection): ConnectionDrain {
     return this.#stopDrain((this.#context.catalog.service(service?.id ?? '') ?? service)?.drainMs)
   }
 
-  #stopDrain(drainMs: number | undefined): Drain {
+  #stopDrain(drainMs: number | undefined): ConnectionDrain {
     const nowMs = performance.now()
     return { drainMs, isOutage: true, elapsedMs: nowMs - (this.#stoppingSinceMs ?? nowMs) }
   }

@@ -1,16 +1,21 @@
 import type { Socket } from 'node:net'
 import type { Port } from '../../../model/traffic/port.js'
-import type { Destination } from '../destination.js'
+import type { ServiceDestination } from '../destination.js'
 import type { ProxyContext } from './context.js'
 import { peek } from './peek.js'
-import { type Ends, parseProxyHeader, plainAddress, proxyHeader } from './proxy-protocol.js'
-import { reset, splice } from './splice.js'
+import { type ConnectionAddresses, parseProxyHeader, plainAddress, proxyHeader } from './proxy-protocol.js'
+import { resetConnection, splice } from './splice.js'
 
 /** A balancer sends its header at once. Without one, a protocol in which the server speaks first begins this much later. */
 const headerMs = 1_000
 
 /** Passes a client to a task. The client is reset if no task accepts. @param first Bytes that the task gets before the client's. */
-export function forwardTcp({ dialer, catalog, passages }: ProxyContext, client: Socket, to: Destination, first?: Buffer): void {
+export function forwardTcp(
+  { dialer, catalog, passages }: ProxyContext,
+  client: Socket,
+  to: ServiceDestination,
+  first?: Buffer,
+): void {
   if (client.destroyed) return
   passages.add(client, { socket: client, carries: to.carries ?? 'tcp', service: catalog.service(to.service) })
   // Reading the client's address is a system call, which only one policy needs.
@@ -19,7 +24,7 @@ export function forwardTcp({ dialer, catalog, passages }: ProxyContext, client: 
       if (first !== undefined) stream.write(first)
       splice(client, stream)
     },
-    () => reset(client),
+    () => resetConnection(client),
   )
 }
 
@@ -27,19 +32,19 @@ export function forwardTcp({ dialer, catalog, passages }: ProxyContext, client: 
 export async function forwardWithHeader(
   context: ProxyContext,
   client: Socket,
-  to: Destination,
+  to: ServiceDestination,
   version: NonNullable<Port['proxyProtocol']>,
 ): Promise<void> {
   const { remoteAddress, remotePort = 0, localAddress, localPort = 0 } = client
-  if (remoteAddress === undefined || localAddress === undefined) return reset(client)
-  let ends: Ends = {
+  if (remoteAddress === undefined || localAddress === undefined) return resetConnection(client)
+  let ends: ConnectionAddresses = {
     source: { host: plainAddress(remoteAddress), port: remotePort },
     destination: { host: plainAddress(localAddress), port: localPort },
   }
   const header = context.isTrusted(ends.source.host) ? await peek(client, headerMs, parseProxyHeader) : undefined
   if (header === 'malformed') {
     context.counters.add('malformed_proxy_headers')
-    return reset(client)
+    return resetConnection(client)
   }
   if (typeof header === 'object') {
     client.read(header.sizeBytes)

@@ -1,8 +1,8 @@
 /** Forwards UDP. All datagrams from one client address and port form a session, which stays with one task. */
 import type { RemoteInfo, Socket } from 'node:dgram'
-import type { Destination } from '../destination.js'
+import type { ServiceDestination } from '../destination.js'
 import type { ProxyContext } from './context.js'
-import type { Connected } from './dialer.js'
+import type { DialedTask } from './dialer.js'
 
 /** Each session is a socket on the task's node. At this limit the least recently used session of the port ends. */
 const sessionsMax = 4_096
@@ -18,7 +18,7 @@ interface Session {
   readonly key: string
   readonly waiting: Buffer[]
   readonly idle: NodeJS.Timeout
-  connected?: Connected
+  connected?: DialedTask
   sentAtMs: number
   destroyed: boolean
 }
@@ -27,7 +27,7 @@ interface Session {
 export function forwardUdp(
   { dialer, counters }: Pick<ProxyContext, 'dialer' | 'counters'>,
   socket: Socket,
-  destinationOf: (client: RemoteInfo) => Destination | undefined | Promise<Destination | undefined>,
+  destinationOf: (client: RemoteInfo) => ServiceDestination | undefined | Promise<ServiceDestination | undefined>,
 ): void {
   const sessions = new Map<string, Session>()
   let waitingBytes = 0
@@ -45,7 +45,7 @@ export function forwardUdp(
     return waiting.splice(0)
   }
 
-  const attach = (session: Session, connected: Connected, client: RemoteInfo): void => {
+  const attach = (session: Session, connected: DialedTask, client: RemoteInfo): void => {
     session.connected = connected
     connected.stream.on('close', () => end(session))
     connected.stream.on('data', (reply: Buffer) => {

@@ -1,7 +1,7 @@
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 
 /** The services whose new requests and connections have to wait. */
-export class Holds {
+export class TrafficHolds {
   readonly #held = new Map<string, { readonly ended: Deferred<void>; readonly timer: NodeJS.Timeout; readonly untilMs: number }>()
   readonly #observers = new Set<(service: string) => void>()
 

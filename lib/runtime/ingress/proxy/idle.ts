@@ -1,9 +1,9 @@
 /** Tells the leader for how long services have been unused at this node. */
 import type { DirectConnections } from './drains.js'
-import type { Sleepers } from './sleepers.js'
+import type { SleepingServices } from './sleeping-services.js'
 
 interface IdleDeps {
-  readonly sleepers: Pick<Sleepers, 'idleMs' | 'recordUse'>
+  readonly sleepers: Pick<SleepingServices, 'idleMs' | 'recordUse'>
   readonly local: { readonly all: ReadonlyMap<string, { readonly service: string }>; idleMs(service: string): number }
 }
 

@@ -1,15 +1,15 @@
 /** Decides when a proxy's process ends: with its peer, or for a kept proxy with the last container that the peer has left. */
 import { closeSync, existsSync, openSync } from 'node:fs'
 import type { Server } from 'node:net'
-import { type Call, openChannel, type Port } from '../channel.js'
-import { Carrier } from '../handles.js'
+import { type IpcPort, openChannel, type RemoteCall } from '../channel.js'
+import { HandleCarrier } from '../handles.js'
 import { SocketDir } from '../socket-dir.js'
 import { SocketPort } from '../socket-port.js'
-import { staysAlone } from './alone.js'
 import { NodeProxy, type PeerCalls, type ProxyIdentity } from './node-proxy.js'
-import { ignore } from './splice.js'
+import { staysAlone } from './orphaned.js'
+import { ignoreError } from './splice.js'
 
-export interface Greeting {
+export interface ProxyGreeting {
   readonly cluster: string
   readonly node: string
   /** A peer keeps a proxy whose build equals its own, and replaces any other. */
@@ -24,7 +24,7 @@ export interface Greeting {
 interface LifetimeCalls {
   /** From now on the proxy outlives its peer. */
   outlive(peerDir: string, build: string): Promise<void>
-  greet(): Greeting
+  greet(): ProxyGreeting
   /** The caller becomes the proxy's peer. */
   attach(): void
   /** Whether the proxy would go on if its peer left now. */
@@ -38,11 +38,11 @@ export type ProxyCalls = NodeProxy & LifetimeCalls
 /** The address of an ended container stays in use for at most this long. Within this time no other process gets its number. */
 const checkIntervalMs = 500
 
-export class Lifetime {
+export class ProxyLifetime {
   readonly #identity: ProxyIdentity
   readonly #proxy: NodeProxy
   readonly #startedAt = process.hrtime.bigint()
-  #peer: Call<PeerCalls> | undefined
+  #peer: RemoteCall<PeerCalls> | undefined
   #persistence: { readonly server: Server; readonly path: string; readonly build: string } | undefined
   #alone: { readonly sinceMs: number; readonly hadContainers: boolean } | undefined
   #outliving: Promise<void> | undefined
@@ -56,13 +56,13 @@ export class Lifetime {
     })
   }
 
-  start(parent: Port): void {
+  start(parent: IpcPort): void {
     this.#peer = this.#serve(parent)
     // A terminal or a service manager signals all processes at once. The peer still needs the proxy to drain its tasks.
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => this.#peer ?? void this.#end())
   }
 
-  #serve(port: Port): Call<PeerCalls> {
+  #serve(port: IpcPort): RemoteCall<PeerCalls> {
     const own: LifetimeCalls = {
       outlive: (peerDir, build) => (this.#outliving ??= this.#outlive(peerDir, build)),
       greet: () => {
@@ -84,7 +84,7 @@ export class Lifetime {
       wouldStay: () => this.#persistence !== undefined && this.#stays(),
       end: () => void this.#end(),
     }
-    const peer: Call<PeerCalls> = openChannel(port, (method) => (Object.hasOwn(own, method) ? own : this.#proxy))
+    const peer: RemoteCall<PeerCalls> = openChannel(port, (method) => (Object.hasOwn(own, method) ? own : this.#proxy))
     port.on('disconnect', () => {
       if (this.#peer !== peer) return
       if (this.#persistence === undefined) process.exit()
@@ -99,7 +99,7 @@ export class Lifetime {
     const dir = SocketDir.make(peerDir)
     const path = dir.socketOf(process.pid)
     const server = await dir.listen(path)
-    server.on('error', ignore).on('connection', (socket) => this.#serve(new SocketPort(Carrier.over(socket))))
+    server.on('error', ignoreError).on('connection', (socket) => this.#serve(new SocketPort(HandleCarrier.over(socket))))
     this.#persistence = { server, path, build }
     this.#proxy.prepareToOutlive()
     setInterval(() => this.#check(), checkIntervalMs)
@@ -107,7 +107,7 @@ export class Lifetime {
     closeSync(2)
     openSync('/dev/null', 'w')
     process.once('uncaughtException', (error) => {
-      this.#peer?.('warn', { error: error.stack }, 'the proxy failed').catch(ignore)
+      this.#peer?.('warn', { error: error.stack }, 'the proxy failed').catch(ignoreError)
       setImmediate(() => this.#exit(1))
     })
   }
@@ -138,7 +138,7 @@ export class Lifetime {
     if (this.#peer === undefined) this.#proxy.forgetEnded()
     await this.#proxy.finish()
     // An exit while the socket is being opened would leave its file behind.
-    await this.#outliving?.catch(ignore)
+    await this.#outliving?.catch(ignoreError)
     this.#exit(0)
   }
 

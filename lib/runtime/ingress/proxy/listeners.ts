@@ -6,13 +6,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { deferred } from '../../../base/async/deferred.js'
 import { formatClaim, type PortClaim } from '../../../model/traffic/port.js'
 import { describeBindError } from '../bind.js'
-import type { Counters } from './counters.js'
+import type { IngressCounters } from './counters.js'
 import { OpenConnections } from './open-connections.js'
 import { PortLock } from './port-lock.js'
-import type { Sockets } from './sockets.js'
-import { ignore, reset } from './splice.js'
+import type { ListeningSockets } from './sockets.js'
+import { ignoreError, resetConnection } from './splice.js'
 
-export interface Wanted extends PortClaim {
+export interface DesiredListener extends PortClaim {
   /** Any peer of the cluster on this host may serve the port for the others. */
   readonly isShared: boolean
   /** Whether anything on this public port works, given a test for a service's id. */
@@ -39,8 +39,8 @@ export interface SharedPort {
 export interface ListenersDeps {
   readonly cluster: string
   readonly nodeName: string
-  readonly counters: Counters
-  readonly sockets: Sockets
+  readonly counters: IngressCounters
+  readonly sockets: ListeningSockets
   warn(message: string): void
 }
 
@@ -50,23 +50,23 @@ const clientsMax = 50_000
 const quickRetriesMs = [2, 10, 50, 200, 500]
 const retryMs = 1_000
 
-export class Listeners {
+export class PortListeners {
   readonly clients = new OpenConnections<Socket>()
   /** Whether a client of a wanted port meant to reach something else. Such a client is reset. */
   isStray: (client: Socket) => boolean = () => false
   readonly #deps: ListenersDeps
   readonly #byOwner = new Map<string, Map<string, PortListener>>()
-  #isAllowed: (port: Wanted) => boolean = () => true
+  #isAllowed: (port: DesiredListener) => boolean = () => true
   #isFrozen = false
-  readonly #wanted = new Map<string, readonly Wanted[]>()
-  #isSuspended: (port: Wanted) => boolean = () => false
+  readonly #wanted = new Map<string, readonly DesiredListener[]>()
+  #isSuspended: (port: DesiredListener) => boolean = () => false
 
   constructor(deps: ListenersDeps) {
     this.#deps = deps
   }
 
   /** Sets all ports of one owner. Closing a port leaves its TCP connections open. */
-  want(owner: string, ports: readonly Wanted[]): void {
+  want(owner: string, ports: readonly DesiredListener[]): void {
     if (this.#isFrozen && ports.some(this.#isAllowed)) return
     this.#wanted.set(owner, ports)
     const open = ports.filter((port) => this.#isAllowed(port) && !this.#isSuspended(port))
@@ -103,13 +103,13 @@ export class Listeners {
   admit(client: Socket): boolean {
     const isFull = this.clients.size >= clientsMax
     this.#deps.counters.add(isFull ? 'refused' : 'connections')
-    this.clients.add(client.on('error', ignore), client)
-    if (isFull) reset(client)
+    this.clients.add(client.on('error', ignoreError), client)
+    if (isFull) resetConnection(client)
     return !isFull
   }
 
   /** Closes these ports, and opens the other wanted ones again. */
-  suspend(isSuspended: (port: Wanted) => boolean): void {
+  suspend(isSuspended: (port: DesiredListener) => boolean): void {
     this.#isSuspended = isSuspended
     for (const [owner, ports] of this.#wanted) {
       this.want(owner, ports)
@@ -132,7 +132,7 @@ export class Listeners {
     this.#restrict(({ isShared }) => !isShared)
   }
 
-  #restrict(isAllowed: (port: Wanted) => boolean): void {
+  #restrict(isAllowed: (port: DesiredListener) => boolean): void {
     this.#isAllowed = isAllowed
     for (const [owner, listeners] of this.#byOwner) {
       const ports = [...listeners.values()].map(({ wanted }) => wanted)
@@ -142,15 +142,15 @@ export class Listeners {
 }
 
 class PortListener {
-  wanted: Wanted
+  wanted: DesiredListener
   readonly #deps: ListenersDeps
-  readonly #all: Listeners
+  readonly #all: PortListeners
   readonly #closing = new AbortController()
   readonly #settled = deferred()
   #status: ListenerStatus = { state: 'closed' }
   #failures = 0
 
-  constructor(wanted: Wanted, deps: ListenersDeps, all: Listeners) {
+  constructor(wanted: DesiredListener, deps: ListenersDeps, all: PortListeners) {
     this.wanted = wanted
     this.#deps = deps
     this.#all = all
@@ -181,7 +181,7 @@ class PortListener {
     while (!signal.aborted) {
       const isInherited = this.#deps.sockets.isInherited(this.wanted)
       if (isInherited && this.wanted.isShared) void lock.holdWhenFree(signal)
-      const release = this.wanted.isShared && !isInherited ? await lock.take() : ignore
+      const release = this.wanted.isShared && !isInherited ? await lock.take() : ignoreError
       try {
         if (release === undefined) await lock.wait(() => this.#settle({ state: 'shared' }), signal)
         else await this.#listen(signal)
@@ -189,7 +189,7 @@ class PortListener {
         if (this.#failures >= quickRetriesMs.length) this.#fail(error)
       }
       release?.()
-      await sleep(quickRetriesMs[this.#failures++] ?? retryMs, undefined, { signal }).catch(ignore)
+      await sleep(quickRetriesMs[this.#failures++] ?? retryMs, undefined, { signal }).catch(ignoreError)
     }
   }
 
@@ -205,7 +205,7 @@ class PortListener {
   }
 
   #serve(client: Socket): void {
-    if (this.#all.isStray(client)) reset(client)
+    if (this.#all.isStray(client)) resetConnection(client)
     else this.wanted.onConnection?.(client)
   }
 

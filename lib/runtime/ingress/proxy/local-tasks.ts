@@ -8,10 +8,10 @@ import { Duplex } from 'node:stream'
 import type { HostPort } from '../../../base/host-port.js'
 import type { TaskPort } from '../../../model/traffic/port.js'
 import { findPort, type PortRef } from '../../discovery/index.js'
-import type { Carries } from '../destination.js'
+import type { TrafficKind } from '../destination.js'
 import { OpenConnections } from './open-connections.js'
 import { RequestSocket } from './request-socket.js'
-import { ignore } from './splice.js'
+import { ignoreError } from './splice.js'
 
 export interface LocalPort extends TaskPort {
   /** Where the task listens. */
@@ -38,7 +38,7 @@ export interface LocalTask {
 
 export interface TaskConnection {
   readonly socket: Duplex
-  readonly carries: Carries
+  readonly carries: TrafficKind
 }
 
 type ConnectedTask = LocalTask & { readonly open: OpenConnections<TaskConnection> }
@@ -71,14 +71,14 @@ export class LocalTasks {
   }
 
   /** The stream emits `connect`, or closes with the reason in `errored`. @throws {Error} if there is no such task or port */
-  connect(id: string, ref: PortRef, carries: Carries, isSibling = false): Duplex {
+  connect(id: string, ref: PortRef, carries: TrafficKind, isSibling = false): Duplex {
     const task = this.#tasks.get(id) ?? (isSibling ? this.#starting(id) : undefined)
     if (task === undefined) throw new Error(`task ${id} takes no connections`)
     if (task.isUnready && !isSibling) throw new Error(`task ${id} is not ready`)
     const at = findPort(task.ports, ref)?.at ?? undeclared(task, ref)
     if (at === undefined) throw new Error(`task ${id} has no port ${ref.name ?? ref.target ?? 'PORT'}/${ref.protocol}`)
     const socket = ref.protocol === 'udp' ? connectUdp(at) : connectTcp(at, carries)
-    task.open.add(socket.on('error', ignore), { socket, carries })
+    task.open.add(socket.on('error', ignoreError), { socket, carries })
     return socket
   }
 
@@ -93,7 +93,7 @@ function undeclared({ ownHost }: LocalTask, { target = 0 }: PortRef): HostPort |
   return ownHost === undefined || target < 1 || target > 65_535 ? undefined : { host: ownHost, port: target }
 }
 
-function connectTcp({ host, port }: HostPort, carries: Carries): Socket {
+function connectTcp({ host, port }: HostPort, carries: TrafficKind): Socket {
   return new (carries === 'http' ? RequestSocket : Socket)({ allowHalfOpen: true }).setNoDelay(true).connect({ host, port })
 }
 
@@ -105,7 +105,7 @@ function connectUdp({ host, port }: HostPort): Duplex {
   const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4')
   const flow = new Duplex({
     objectMode: true,
-    read: ignore,
+    read: ignoreError,
     write: (datagram: Buffer, _encoding, done) => socket.send(datagram, done),
     destroy: (error, done) => void socket.close(() => done(error)),
   })

@@ -7,11 +7,11 @@ import { bindTcp } from '../bind.js'
 import type { LocalAddress } from '../destination.js'
 import { destinationAt } from '../destination.js'
 import { type Gateway, type GatewayRequest, lineOf, readLine } from '../gateway-protocol.js'
-import type { Passage, ProxyContext, ProxyPart } from './context.js'
-import type { Connected } from './dialer.js'
+import type { ProxiedConnection, ProxyContext, ProxyPart } from './context.js'
+import type { DialedTask } from './dialer.js'
 import { forwardTcp } from './forward-tcp.js'
 import { isStreamHead } from './http/messages.js'
-import { ignore, reset, splice } from './splice.js'
+import { ignoreError, resetConnection, splice } from './splice.js'
 
 const owner = 'loopback'
 const loopback = { protocol: 'tcp', address: '127.0.0.1' } as const
@@ -60,7 +60,7 @@ export class LoopbackPorts implements ProxyPart {
   refresh(): void {}
 
   finish(): void {
-    this.#gateway?.then((server) => server.close(), ignore)
+    this.#gateway?.then((server) => server.close(), ignoreError)
   }
 
   retire(): void {
@@ -71,7 +71,7 @@ export class LoopbackPorts implements ProxyPart {
     const service = this.#context.catalog.named(name, namespace)
     const port =
       service && (typeof portName === 'number' ? portByNumber(service, 'tcp', portName) : portByName(service, portName))
-    if (service === undefined || port === undefined) reset(client)
+    if (service === undefined || port === undefined) resetConnection(client)
     else forwardTcp(this.#context, client, { ...destinationAt(service, port), carries: 'session' })
   }
 
@@ -79,10 +79,14 @@ export class LoopbackPorts implements ProxyPart {
     const request = await this.#authenticate(client).catch(() => undefined)
     if (request === undefined) {
       this.#context.counters.add('refused')
-      return reset(client)
+      return resetConnection(client)
     }
     if (client.destroyed) return
-    const passage: Passage = { socket: client, carries: 'http', service: this.#context.catalog.service(request.to.service) }
+    const passage: ProxiedConnection = {
+      socket: client,
+      carries: 'http',
+      service: this.#context.catalog.service(request.to.service),
+    }
     this.#context.passages.add(client, passage)
     try {
       const { task, stream } = await this.#connect({ ...request, to: { ...request.to, carries: 'http' } }, client)
@@ -102,7 +106,7 @@ export class LoopbackPorts implements ProxyPart {
     return timingSafeEqual(Buffer.from(String(request.token)), Buffer.from(this.#token)) ? request : undefined
   }
 
-  async #connect({ to, preferred = '' }: GatewayRequest, client: Socket): Promise<Connected> {
+  async #connect({ to, preferred = '' }: GatewayRequest, client: Socket): Promise<DialedTask> {
     const { catalog, balancer, dialer, counters, sleepers } = this.#context
     if (dialer.holds.has(to.service) || sleepers.isHeld(to.service)) return await dialer.dial(to, client)
     const task = balancer.isOffered(preferred) && !balancer.isAvoided(preferred, performance.now()) && catalog.task(preferred)

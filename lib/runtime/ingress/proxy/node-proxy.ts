@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
-import type { Traffic } from '../../../model/tasks/usage.js'
+import type { TrafficSample } from '../../../model/tasks/usage.js'
 import { addressMatcher } from '../../../model/traffic/address-ranges.js'
 import { type CatalogTask, type CatalogUpdate, isPublic } from '../../../model/traffic/catalog.js'
 import type { ClosedPort } from '../../../model/traffic/closed-port.js'
@@ -11,38 +11,38 @@ import type { UntrustedProxy } from '../../../model/traffic/untrusted-proxy.js'
 import type { ProxyRequest, ProxyResponse } from '../../../protocol/contract/peers/proxy.js'
 import { Balancer, Catalog } from '../../discovery/index.js'
 import type { NamedContainer } from '../../drivers/container-names.js'
-import type { Call } from '../channel.js'
+import type { RemoteCall } from '../channel.js'
 import type { LocalAddress } from '../destination.js'
 import type { Gateway } from '../gateway-protocol.js'
-import type { Handle } from '../handles.js'
+import type { SocketHandle } from '../handles.js'
 import type { OtherNodes } from '../other-nodes.js'
-import type { Ticket } from '../tickets.js'
-import { closesDeadPorts } from './alone.js'
+import type { TunnelTicket } from '../tickets.js'
 import { withAwayTasks } from './away-tasks.js'
 import type { ProxyContext, ProxyPart } from './context.js'
-import { Counters } from './counters.js'
+import { IngressCounters } from './counters.js'
 import { Dialer } from './dialer.js'
-import { Drains } from './drains.js'
+import { ConnectionDrainer } from './drains.js'
 import { HttpRoutes } from './http/http-routes.js'
 import { handleLeaderRequest } from './http/leader-requests.js'
 import { passwordChecks } from './http/options/password-checks.js'
 import { ProxyWatch } from './http/proxy-watch.js'
 import { type AccessRecords, RequestTrace } from './http/request-trace.js'
 import { loadParser } from './http/upstream/with-undici.js'
-import { Listeners } from './listeners.js'
+import { PortListeners } from './listeners.js'
 import { type LocalTask, LocalTasks } from './local-tasks.js'
 import { LoopbackPorts } from './loopback-ports.js'
 import { NetworkIsolation } from './names/isolation.js'
 import { VirtualNetworks } from './names/virtual-networks.js'
 import { OpenConnections } from './open-connections.js'
+import { closesDeadPorts } from './orphaned.js'
 import { type PortBlocker, PublishedPorts } from './published-ports.js'
 import { closedPortsOf, notServingReasons } from './serving.js'
-import { Sleepers } from './sleepers.js'
-import { Sockets } from './sockets.js'
-import { ignore, spliceOnConnect } from './splice.js'
+import { SleepingServices } from './sleeping-services.js'
+import { ListeningSockets } from './sockets.js'
+import { ignoreError, spliceOnConnect } from './splice.js'
 import { TrafficReports } from './traffic-reports.js'
-import type { Notice, TunnelUser } from './tunnel/tunnel.js'
-import { Tunnels } from './tunnel/tunnels.js'
+import type { TunnelNotice, TunnelUser } from './tunnel/tunnel.js'
+import { TunnelPool } from './tunnel/tunnels.js'
 
 export interface ProxyIdentity {
   readonly cluster: string
@@ -53,9 +53,9 @@ export interface ProxyIdentity {
 
 /** The calls that a proxy makes to its peer. */
 export interface PeerCalls {
-  fetchTicket(node: string, address: string): Promise<Ticket>
+  fetchTicket(node: string, address: string): Promise<TunnelTicket>
   /** Passes a listening socket on to the proxy's successor. */
-  inherit(key: string, handle: Handle): Promise<void>
+  inherit(key: string, handle: SocketHandle): Promise<void>
   warn(fields: Readonly<Record<string, unknown>>, message: string): void
   /** The app must send this task no more requests. */
   taskLeft(task: string): void
@@ -63,7 +63,7 @@ export interface PeerCalls {
   wake(service: string): Promise<void>
   report(metrics: ProxyMetrics): void
   /** By the id of a service or a task. */
-  reportTraffic(pid: number, byId: ReadonlyMap<string, Traffic>): void
+  reportTraffic(pid: number, byId: ReadonlyMap<string, TrafficSample>): void
   storeAccessRecords(records: AccessRecords): Promise<void>
   sawUntrustedProxy(proxy: UntrustedProxy): void
 }
@@ -85,16 +85,16 @@ const repliesMs = 5_000
 
 export class NodeProxy {
   readonly #node: string
-  readonly #peer: Call<PeerCalls>
+  readonly #peer: RemoteCall<PeerCalls>
   readonly #context: ProxyContext
   readonly #http: HttpRoutes
   readonly #trace: RequestTrace
-  readonly #tunnels: Tunnels
+  readonly #tunnels: TunnelPool
   readonly #published: PublishedPorts
   readonly #virtual: VirtualNetworks
   readonly #loopback: LoopbackPorts
   readonly #parts: readonly ProxyPart[]
-  readonly #drains: Drains
+  readonly #drains: ConnectionDrainer
   readonly #traffic: TrafficReports
   /** The tasks whose peers are away, by id. */
   readonly #away = new Map<string, CatalogTask>()
@@ -106,21 +106,21 @@ export class NodeProxy {
   /** `retired`: another proxy listens. `closed`: the last datagrams are answered too. `finished`: the proxy is about to end. */
   #phase: 'serving' | 'retired' | 'closed' | 'finished' = 'serving'
 
-  constructor({ cluster, node, name }: ProxyIdentity, peer: Call<PeerCalls>) {
+  constructor({ cluster, node, name }: ProxyIdentity, peer: RemoteCall<PeerCalls>) {
     this.#node = node
     this.#peer = peer
-    const sockets = new Sockets()
-    const [catalog, local, counters] = [new Catalog(), new LocalTasks(), new Counters()]
+    const sockets = new ListeningSockets()
+    const [catalog, local, counters] = [new Catalog(), new LocalTasks(), new IngressCounters()]
     const balancer = new Balancer(catalog, Math.random)
-    this.#tunnels = new Tunnels({
+    this.#tunnels = new TunnelPool({
       fetchTicket: (other, address) => peer('fetchTicket', other, address),
       userFor: (other) => this.#tunnelUser(other),
       lost: () => counters.add('lost_tunnels'),
       changed: () => this.#followAwayTasks(),
       isSilent: (other) => balancer.silentNodes.has(other),
     })
-    const warn = (message: string): void => void peer('warn', {}, message).catch(ignore)
-    const sleepers = new Sleepers(catalog, (service) => peer('wake', service))
+    const warn = (message: string): void => void peer('warn', {}, message).catch(ignoreError)
+    const sleepers = new SleepingServices(catalog, (service) => peer('wake', service))
     this.#context = {
       sleepers,
       catalog,
@@ -132,7 +132,7 @@ export class NodeProxy {
       warn,
       isTrusted: (address) => this.#isTrusted(address),
       dialer: new Dialer({ node, catalog, balancer, local, counters, sleepers, tunnels: this.#tunnels }),
-      listeners: new Listeners({ cluster, nodeName: name, counters, sockets, warn }),
+      listeners: new PortListeners({ cluster, nodeName: name, counters, sockets, warn }),
       publishAddress: () => this.#otherNodes?.publishAddress,
     }
     this.#traffic = new TrafficReports(this.#context, (byId) => peer('reportTraffic', process.pid, byId))
@@ -147,10 +147,10 @@ export class NodeProxy {
         peers: () => this.#otherNodes?.peers ?? [],
       }),
     )
-    this.#drains = new Drains(this.#context, this.#virtual, (task) => this.#announce(task, 'closeStreams'))
-    this.#loopback = new LoopbackPorts(this.#context, (task) => void peer('taskLeft', task).catch(ignore))
+    this.#drains = new ConnectionDrainer(this.#context, this.#virtual, (task) => this.#announce(task, 'closeStreams'))
+    this.#loopback = new LoopbackPorts(this.#context, (task) => void peer('taskLeft', task).catch(ignoreError))
     this.#trace = new RequestTrace(this.#context, (records) => peer('storeAccessRecords', records))
-    const proxies = new ProxyWatch((seen) => void peer('sawUntrustedProxy', seen).catch(ignore))
+    const proxies = new ProxyWatch((seen) => void peer('sawUntrustedProxy', seen).catch(ignoreError))
     this.#http = new HttpRoutes(this.#context, this.#trace, proxies)
     this.#parts = [this.#published, this.#http, this.#virtual, this.#loopback]
   }
@@ -214,8 +214,8 @@ export class NodeProxy {
     return this.#published.findObstacle(service)
   }
 
-  async acceptTunnel(node: string, ticket: Ticket, socket: Socket): Promise<void> {
-    socket.on('error', ignore)
+  async acceptTunnel(node: string, ticket: TunnelTicket, socket: Socket): Promise<void> {
+    socket.on('error', ignoreError)
     // Node keeps reading from a socket that it has handed over, until the receipt arrives. One round trip later it has stopped.
     await this.#peer('report', this.#metrics())
     await this.#tunnels.accept(node, ticket, socket)
@@ -278,7 +278,7 @@ export class NodeProxy {
   forgetEnded(): void {
     for (const [id, { pid }] of this.#context.local.all) if (!isRunning(pid)) this.setTask(id, undefined)
     for (const [id, { running, isStarting }] of this.#virtual.containers)
-      if (!isStarting && !isRunning(running?.pid)) this.setContainer(id, undefined).catch(ignore) // nobody can be told
+      if (!isStarting && !isRunning(running?.pid)) this.setContainer(id, undefined).catch(ignoreError) // nobody can be told
   }
 
   /** See `closesDeadPorts`. Called repeatedly, so a port opens again when a tunnel returns. */
@@ -303,7 +303,7 @@ export class NodeProxy {
     return { tunnels: this.#tunnels.nodes(), holds: this.#context.dialer.holds.remainingMs() }
   }
 
-  inherit(key: string, handle: Handle): void {
+  inherit(key: string, handle: SocketHandle): void {
     this.#context.sockets.inherit(key, handle)
   }
 
@@ -372,12 +372,12 @@ export class NodeProxy {
     this.#tunnels.stop()
   }
 
-  #announce(task: string, notice: Notice): void {
+  #announce(task: string, notice: TunnelNotice): void {
     this.#tunnels.announce(task, notice)
     this.#heed(task, notice)
   }
 
-  #heed(task: string, notice: Notice): void {
+  #heed(task: string, notice: TunnelNotice): void {
     if (notice === 'closeStreams') this.#drains.closeStreamsTo(task)
     else this.#context.dialer.notice(task, notice)
   }
@@ -445,7 +445,7 @@ export class NodeProxy {
     this.#traffic.tick()
     for (const [id, task] of this.#context.local.all) if (task.isUnhealthy === true) this.#announce(id, 'unhealthy')
     const metrics = this.#metrics()
-    if (!isDeepStrictEqual(metrics, this.#reported)) this.#peer('report', metrics).catch(ignore)
+    if (!isDeepStrictEqual(metrics, this.#reported)) this.#peer('report', metrics).catch(ignoreError)
     this.#reported = metrics
   }
 

@@ -9,7 +9,7 @@ import { connect, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isTaken } from '../bind.js'
-import { ignore } from './splice.js'
+import { ignoreError } from './splice.js'
 
 export class PortLock {
   readonly #path: string
@@ -25,14 +25,14 @@ export class PortLock {
   async take(): Promise<(() => void) | undefined> {
     const waiting = new Set<Socket>()
     const server = createServer((socket) => {
-      waiting.add(socket.on('error', ignore).on('close', () => waiting.delete(socket)))
+      waiting.add(socket.on('error', ignoreError).on('close', () => waiting.delete(socket)))
       socket.resume().write('1')
     })
     try {
-      await once(server.on('error', ignore).listen({ path: this.#path, exclusive: true }), 'listening')
+      await once(server.on('error', ignoreError).listen({ path: this.#path, exclusive: true }), 'listening')
     } catch (error) {
       // Where local sockets are not allowed, go on without the lock.
-      return isTaken(error) ? undefined : ignore
+      return isTaken(error) ? undefined : ignoreError
     }
     return () => {
       server.close()
@@ -44,7 +44,7 @@ export class PortLock {
   async holdWhenFree(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const release = await this.take()
-      if (release === undefined) await this.wait(ignore, signal)
+      if (release === undefined) await this.wait(ignoreError, signal)
       else if (!signal.aborted) await once(signal, 'abort')
       release?.()
     }
@@ -52,7 +52,7 @@ export class PortLock {
 
   /** Resolves when the lock may be free. Calls `onContended` once the holder has responded. */
   async wait(onContended: () => void, signal: AbortSignal): Promise<void> {
-    const socket = connect(this.#path).on('error', ignore).on('data', onContended)
+    const socket = connect(this.#path).on('error', ignoreError).on('data', onContended)
     try {
       await once(socket, 'close', { signal })
     } catch (error) {

@@ -4,7 +4,7 @@ import type { HostPort } from '../../../base/host-port.js'
 import type { Port } from '../../../model/traffic/port.js'
 import { beginsWith } from './peek.js'
 
-export interface Ends {
+export interface ConnectionAddresses {
   readonly source: HostPort
   readonly destination: HostPort
 }
@@ -12,7 +12,7 @@ export interface Ends {
 export interface ProxyHeader {
   readonly sizeBytes: number
   /** Absent if the balancer speaks for itself, as in a health check. */
-  readonly ends?: Ends
+  readonly ends?: ConnectionAddresses
   /** The balancer has ended the client's TLS. */
   readonly isSecure?: boolean
 }
@@ -64,7 +64,7 @@ function parseV2(bytes: Buffer): ProxyHeader | 'malformed' | undefined {
   return at === body.length ? { sizeBytes, ends: { source: endAt(0), destination: endAt(1) }, isSecure } : 'malformed'
 }
 
-export function proxyHeader(version: NonNullable<Port['proxyProtocol']>, { source, destination }: Ends): Buffer {
+export function proxyHeader(version: NonNullable<Port['proxyProtocol']>, { source, destination }: ConnectionAddresses): Buffer {
   const isV4 = isIPv4(source.host) && isIPv4(destination.host)
   const hosts = [source, destination].map(({ host }) => (isV4 ? host : asIPv6(host)))
   if (version === 'v1') return Buffer.from(`PROXY TCP${isV4 ? 4 : 6} ${hosts.join(' ')} ${source.port} ${destination.port}\r\n`)

@@ -3,11 +3,11 @@
 import type { CatalogService } from '../../../model/traffic/catalog.js'
 import { formatClaim, type Port, type PortClaim, type TaskPort } from '../../../model/traffic/port.js'
 import { portRefOf } from '../../discovery/index.js'
-import type { Destination } from '../destination.js'
+import type { ServiceDestination } from '../destination.js'
 import type { ProxyContext, ProxyPart } from './context.js'
 import { forwardTcp, forwardWithHeader } from './forward-tcp.js'
 import { forwardUdp } from './forward-udp.js'
-import type { Wanted } from './listeners.js'
+import type { DesiredListener } from './listeners.js'
 
 export interface PortBlocker {
   readonly port: number
@@ -16,7 +16,7 @@ export interface PortBlocker {
 
 interface Published {
   readonly claim: PortClaim
-  readonly to: Destination
+  readonly to: ServiceDestination
   readonly proxyProtocol?: Port['proxyProtocol']
 }
 
@@ -72,7 +72,7 @@ export class PublishedPorts implements ProxyPart {
     return { port: published, protocol, address }
   }
 
-  #wanted({ claim, to, proxyProtocol }: Published): Wanted {
+  #wanted({ claim, to, proxyProtocol }: Published): DesiredListener {
     return {
       ...claim,
       isShared: to.task === undefined,

@@ -6,11 +6,11 @@ import type { Socket as UdpSocket } from 'node:dgram'
 import type { Server } from 'node:net'
 import { formatClaim, type PortClaim } from '../../../model/traffic/port.js'
 import { bindTcp, bindUdp } from '../bind.js'
-import { type Handle, handleOf } from '../handles.js'
+import { handleOf, type SocketHandle } from '../handles.js'
 
-export class Sockets {
+export class ListeningSockets {
   readonly #open = new Map<string, Server | UdpSocket>()
-  readonly #inherited = new Map<string, Handle>()
+  readonly #inherited = new Map<string, SocketHandle>()
   #isRetired = false
 
   /** @param key Names the socket's purpose, in the same way in every release. */
@@ -24,12 +24,12 @@ export class Sockets {
   }
 
   /** The handles of the open sockets, by key. */
-  handles(): ReadonlyMap<string, Handle> {
+  handles(): ReadonlyMap<string, SocketHandle> {
     for (const [key, socket] of this.#open) if (!handleOf(socket)) this.#open.delete(key)
     return new Map([...this.#open].map(([key, socket]) => [key, handleOf(socket)]))
   }
 
-  inherit(key: string, handle: Handle): void {
+  inherit(key: string, handle: SocketHandle): void {
     this.#inherited.set(key, handle)
   }
 

@@ -1,6 +1,6 @@
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { Activity } from './drain-rules.js'
+import type { ConnectionActivity } from './drain-rules.js'
 
 /** A connection that one side has closed is dropped after this long without traffic. Fully open connections may idle for ever. */
 const halfClosedIdleMs = 120_000
@@ -43,7 +43,7 @@ export function spliceOnConnect(stream: Duplex, upstream: Duplex, accept: () => 
 }
 
 /** A connection counts as a busy transfer before its splice, and while bytes wait for a slow reader. */
-export function activityOf(stream: Duplex): Activity {
+export function activityOf(stream: Duplex): ConnectionActivity {
   const last = traffic.get(stream)
   if (last === undefined || last.ends.some((end) => end.writableLength > 0)) return { silentMs: 0, exchangeMs: Infinity }
   const nowMs = performance.now()
@@ -70,9 +70,9 @@ function forward(from: Duplex, to: Duplex, last: Traffic): void {
     if (!to.readableEnded && from instanceof Socket) from.setTimeout(halfClosedIdleMs, () => from.destroy())
   }
   const closed = (): void => {
-    if (!isFinished(from, to)) reset(to)
+    if (!isFinished(from, to)) resetConnection(to)
   }
-  from.on('end', ended).on('close', closed).on('error', ignore).resume()
+  from.on('end', ended).on('close', closed).on('error', ignoreError).resume()
   if (from.readableEnded) ended()
   if (from.destroyed) closed()
 }
@@ -82,16 +82,16 @@ function isFinished(stream: Duplex, other: Duplex): boolean {
 }
 
 /** Closes a connection so that the other end sees an error. It could take an orderly close for the end of a complete response. */
-export function reset(stream: Duplex): void {
+export function resetConnection(stream: Duplex): void {
   // Node can reset only a plain TCP socket that is not being shut down.
   if (stream instanceof Socket && !('encrypted' in stream) && stream.writable && !stream.connecting) stream.resetAndDestroy()
   else stream.destroy()
 }
 
 /** For the `error` event of a stream whose `close` event is handled. */
-export function ignore(): void {}
+export function ignoreError(): void {}
 
 /** A listener that destroys the stream whose event it gets. */
-export function discard(this: Duplex): void {
+export function destroyStream(this: Duplex): void {
   this.destroy()
 }

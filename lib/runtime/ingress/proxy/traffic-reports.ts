@@ -1,12 +1,12 @@
 /** Sends the proxy's traffic to its peer. A proxy without traffic sends nothing. */
 
 import { parseTaskId } from '../../../model/tasks/task.js'
-import type { Traffic } from '../../../model/tasks/usage.js'
+import type { TrafficSample } from '../../../model/tasks/usage.js'
 import type { OpenTraffic } from '../../discovery/index.js'
 import type { ProxyContext } from './context.js'
-import { ignore } from './splice.js'
+import { ignoreError } from './splice.js'
 
-type Send = (byId: ReadonlyMap<string, Traffic>) => Promise<void>
+type Send = (byId: ReadonlyMap<string, TrafficSample>) => Promise<void>
 
 export class TrafficReports {
   readonly #context: Pick<ProxyContext, 'dialer' | 'passages'>
@@ -30,7 +30,7 @@ export class TrafficReports {
   tick(): void {
     const report = this.#context.dialer.traffic.report(performance.now(), this.#open())
     // A peer that is away needs no past reports. It gets the next one when it returns.
-    if (report.size > 0 || !this.#wasQuiet) this.#send(report).catch(ignore)
+    if (report.size > 0 || !this.#wasQuiet) this.#send(report).catch(ignoreError)
     this.#wasQuiet = report.size === 0
   }
 

@@ -7,7 +7,7 @@ import { writerOf } from '../../../../lib/control/manager/api/writer.js'
 import { kvHandlers } from '../../../../lib/features/kv/handlers.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { CallHead } from '../../../../lib/protocol/contract/call.js'
-import { markEveryMs, Watchers, type WatchOptions } from '../../../../lib/protocol/store/watch/watch.js'
+import { markEveryMs, type StoreWatchOptions, Watchers } from '../../../../lib/protocol/store/watch/watch.js'
 
 const leaderWaitMs = 500
 const head: CallHead = { requestId: 'r-1', deadlineMs: 2_000 }
@@ -169,7 +169,7 @@ t.test('over a link a watch ends once there was no leader for a few elections, a
     leading: () => false,
     load: () => undefined,
     leaderNode: () => leader,
-    store: { watch: (o: WatchOptions) => watchers.watch(o) },
+    store: { watch: (o: StoreWatchOptions) => watchers.watch(o) },
   }
   const server = serverOf(deps)
   const stop = new AbortController()
@@ -207,7 +207,7 @@ t.test('a local watch stays open without a leader but sends no marks', async (t)
     leading: () => false,
     load: () => undefined,
     leaderNode: () => leader,
-    store: { watch: (o: WatchOptions) => watchers.watch(o) },
+    store: { watch: (o: StoreWatchOptions) => watchers.watch(o) },
   }
   const stop = new AbortController()
   const watch = serverOf(deps).stream('watch', {}, stop.signal)[Symbol.asyncIterator]()

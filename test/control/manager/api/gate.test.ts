@@ -2,7 +2,7 @@ import t from 'tap'
 import { CallAdmission } from '../../../../lib/control/manager/api/admission.js'
 import type { ControlServer } from '../../../../lib/control/manager/api/control-server.js'
 import { ApiGate, type CallOrigin } from '../../../../lib/control/manager/api/gate.js'
-import { read } from '../../../../lib/peer/rpc/read-parameters.js'
+import { readParameters } from '../../../../lib/peer/rpc/read-parameters.js'
 import type { CallHead } from '../../../../lib/protocol/contract/call.js'
 import { type AnyMethod, type ControlCaller, isStream, methodNames, traitsOf } from '../../../../lib/protocol/contract/control.js'
 import {
@@ -12,7 +12,7 @@ import {
   streamEnvelope,
   streamEnvelopeSchema,
 } from '../../../../lib/protocol/contract/envelope.js'
-import { accesses, type Principal, type Scopes } from '../../../../lib/protocol/contract/principal.js'
+import { accessPresets, type Principal, type RoleScopes } from '../../../../lib/protocol/contract/principal.js'
 
 const head = { requestId: 'r', deadlineMs: 1_000 }
 const origins: readonly CallOrigin[] = ['process', 'link', 'forwarded']
@@ -65,7 +65,7 @@ t.test('from every origin, every method and stream refuses the roles that it doe
   for (const method of methodNames)
     for (const origin of origins)
       for (const role of roles) {
-        const scopes: Scopes = accesses[traitsOf(method).access]
+        const scopes: RoleScopes = accessPresets[traitsOf(method).access]
         const code = await pass(gateOf(), origin, method, { no: 'sense' }, { role, node: 'n1' }).catch((error) => error.code)
         if (code !== (scopes[role] ? 'ERR_SKEIN_INVALID_OPTION' : 'ERR_SKEIN_FORBIDDEN'))
           wrong.push(`${method} ${origin} ${role}`)
@@ -118,8 +118,8 @@ t.test('a restricted method learns the role of a worker’s key, and keeps what 
 t.test('only a manager vouches for another caller', async (t) => {
   const principal: Principal = { role: 'operator', node: 'w9', name: 'operator at 10.0.0.9', from: '10.0.0.9' }
   const envelopes = [
-    read(callEnvelopeSchema, callEnvelope({}, { ...head, principal }, 'forwarded')),
-    read(streamEnvelopeSchema, streamEnvelope({}, { principal }, 'forwarded')),
+    readParameters(callEnvelopeSchema, callEnvelope({}, { ...head, principal }, 'forwarded')),
+    readParameters(streamEnvelopeSchema, streamEnvelope({}, { principal }, 'forwarded')),
   ]
   for (const claimed of envelopes) {
     t.same(principalOf({ role: 'manager', node: 'm2' }, '10.0.0.2:1', claimed), principal)

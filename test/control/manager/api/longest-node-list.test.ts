@@ -4,7 +4,7 @@ import { encode } from '../../../../lib/base/wire/codec.js'
 import { ControlServer } from '../../../../lib/control/manager/api/control-server.js'
 import type { ControlDeps } from '../../../../lib/control/manager/api/deps.js'
 import { nodesBytesMax, nodesMax } from '../../../../lib/model/nodes/node.js'
-import type { Result } from '../../../../lib/protocol/contract/control.js'
+import type { MethodResult } from '../../../../lib/protocol/contract/control.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import type { Tables } from '../../../../lib/protocol/store/index.js'
 import { found, openHarness } from '../../../protocol/store/harness.js'
@@ -56,10 +56,10 @@ t.test('the largest possible node list fits in one message', async (t) => {
     }),
   }
   const server = new ControlServer(deps as unknown as ControlDeps, {} as never)
-  const list: Result<'nodes.list'> = await server.carryOut('nodes.list', {}, { requestId: 'r', deadlineMs: 1_000 })
+  const list: MethodResult<'nodes.list'> = await server.carryOut('nodes.list', {}, { requestId: 'r', deadlineMs: 1_000 })
   t.equal(list.items.length, nodesMax)
   t.same(list.items[0]?.load, { cpu: 0.123, memoryFreeBytes: large, lagMs: 1.234 }, 'a long list omits the health of workers')
-  const one: Result<'nodes.get'> = await server.carryOut(
+  const one: MethodResult<'nodes.get'> = await server.carryOut(
     'nodes.get',
     { ref: list.items[0]?.id ?? '' },
     { requestId: 'r', deadlineMs: 1_000 },

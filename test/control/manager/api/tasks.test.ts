@@ -1,7 +1,7 @@
 import t from 'tap'
 import { pageOfTasks } from '../../../../lib/control/manager/api/tasks.js'
 import { taskId } from '../../../../lib/model/tasks/task.js'
-import type { View } from '../../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../../lib/protocol/store/view.js'
 import { found, node, openHarness, service } from '../../../protocol/store/harness.js'
 
 const [zebra, apple, mango] = ['aaa000000001', 'bbb000000002', 'ccc000000003']
@@ -21,7 +21,7 @@ async function setUp() {
 
 const inOrder = [`${apple}.1.2`, `${apple}.1.1`, `${apple}.2.1`, `${mango}.1.1`, `${zebra}.1.1`, `${zebra}.2.1`, `${zebra}.3.1`]
 
-function pages(view: View, filter: Parameters<typeof pageOfTasks>[1], size: number): string[] {
+function pages(view: StoreView, filter: Parameters<typeof pageOfTasks>[1], size: number): string[] {
   const ids: string[] = []
   for (let after: string | undefined = ''; after !== undefined; ) {
     const { tasks, next } = pageOfTasks(view, filter, after, size)

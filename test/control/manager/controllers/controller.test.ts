@@ -6,7 +6,7 @@ import { type ControllerSpec, controllerLoop } from '../../../../lib/control/man
 import { ControllerGroup } from '../../../../lib/control/manager/controllers/group.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { ChangeListener } from '../../../../lib/protocol/store/store.js'
-import type { Change } from '../../../../lib/protocol/store/watch/changes.js'
+import type { RecordChange } from '../../../../lib/protocol/store/watch/changes.js'
 
 function setUp() {
   const [clock, listeners] = [new ManualClock(), new Set<ChangeListener>()]
@@ -28,10 +28,10 @@ function setUp() {
       loop.start()
       return loop
     },
-    async change(...kinds: Change['kind'][]) {
+    async change(...kinds: RecordChange['kind'][]) {
       for (const listener of listeners)
         listener(
-          kinds.map((kind) => ({ kind }) as Change),
+          kinds.map((kind) => ({ kind }) as RecordChange),
           1,
         )
       await tick()

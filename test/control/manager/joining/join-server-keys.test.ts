@@ -4,11 +4,11 @@ import { deferred } from '../../../../lib/base/async/deferred.js'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { JoinServer } from '../../../../lib/control/manager/joining/join-server.js'
 import { TestAuthority } from '../../../../lib/lab/testing/test-authority.js'
-import { type Cluster, defaultClusterSettings } from '../../../../lib/model/cluster.js'
+import { type ClusterRecord, defaultClusterSettings } from '../../../../lib/model/cluster.js'
 import { rotationPeriodMs } from '../../../../lib/model/nodes/keyring.js'
 import { fingerprint, type KeyPair, makeKeyPair, provePossession, tokenSecret } from '../../../../lib/protocol/security/index.js'
 import type { Store } from '../../../../lib/protocol/store/store.js'
-import type { View } from '../../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../../lib/protocol/store/view.js'
 import { openHarness } from '../../../protocol/store/harness.js'
 
 const authority = await TestAuthority.make()
@@ -92,7 +92,8 @@ t.test('an unknown token is checked again after the manager has caught up', asyn
   const before = harness.store.view().cluster
   await leader.rotateToken('worker')
   let isBehind = true
-  const view = (): View => (isBehind ? Object.create(harness.store.view(), { cluster: { value: before } }) : harness.store.view())
+  const view = (): StoreView =>
+    isBehind ? Object.create(harness.store.view(), { cluster: { value: before } }) : harness.store.view()
   const catchUp = async (): Promise<void> => {
     isBehind = false
   }
@@ -105,7 +106,7 @@ t.test('an unknown token is checked again after the manager has caught up', asyn
     const token = { role: 'worker', secret } as const
     return await follower.credential({ role: 'newcomer' }, { id: 'newclient001', publicKey, proof, token }, binding)
   }
-  const { access } = harness.store.view().cluster as Cluster
+  const { access } = harness.store.view().cluster as ClusterRecord
   t.match(await request(tokenSecret(access, { cluster, dataKey }, 'worker')), { role: 'app' })
   t.notOk(isBehind)
   await t.rejects(request('x'.repeat(26)), { code: 'ERR_SKEIN_BAD_JOIN_SECRET', detail: { part: 'secret' } })

@@ -3,7 +3,7 @@ import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { type RoleControllerDeps, roleController } from '../../../../lib/control/manager/members/role-controller.js'
 import type { ChangeListener } from '../../../../lib/protocol/store/index.js'
-import type { Change } from '../../../../lib/protocol/store/watch/changes.js'
+import type { RecordChange } from '../../../../lib/protocol/store/watch/changes.js'
 import { changeConf } from '../../../../lib/raft/core/membership.js'
 import type { ConfChange, ConfState } from '../../../../lib/raft/index.js'
 import type { WaitOptions } from '../../../../lib/raft/runner/index.js'
@@ -34,7 +34,7 @@ class SharedCluster {
       store: {
         view: () => ({ nodes }),
         onChange: (listener: ChangeListener) => {
-          change = () => listener([{ kind: 'node' } as Change], 1)
+          change = () => listener([{ kind: 'node' } as RecordChange], 1)
           return () => undefined
         },
       },

@@ -9,7 +9,7 @@ import { type CanaryPolicy, periodOf } from '../../../../lib/model/tasks/canary.
 import { promotionBlocker, trafficFault } from '../../../../lib/model/tasks/canary-traffic.js'
 import { taskId } from '../../../../lib/model/tasks/task.js'
 import { emptyCatalog } from '../../../../lib/model/traffic/catalog.js'
-import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { Balancer, CanaryCounter, Catalog } from '../../../../lib/runtime/discovery/index.js'
 import { runPlanner } from '../run-planner.js'
 import { RolloutSimulation } from './simulation.js'
@@ -50,7 +50,7 @@ function sharesOf(sim: RolloutSimulation, balance?: 'source' | 'round-robin'): R
 function evaluate(sim: RolloutSimulation, requests: number, errors: number, requestedAtMs = sim.nowMs): RolloutSimulation {
   const traffic = { period: periodOf(sim.web), requestedAtMs, canary: { requests, errors }, old: { requests: 500, errors: 5 } }
   const { ops } = runPlanner((view, nowMs) => planServices(view, nowMs, undefined, () => traffic), sim.tables, sim.nowMs)
-  if (ops.length > 0) sim.apply(...decide(sim.tables, ops))
+  if (ops.length > 0) sim.apply(...resolveServiceOps(sim.tables, ops))
   return sim
 }
 
@@ -130,7 +130,7 @@ t.test('blue/green gives the new version nothing, also when an old task crashes 
   })
   t.same(sharesOf(sim), { nobody: 1_000 })
   t.same([versions(sim.run()), sharesOf(sim)], ['v1 v1 v1 v2 v2 v2', { v1: 1_000 }])
-  sim.apply(...decide(sim.tables, [requestedAbort(sim.tables, sim.web)]))
+  sim.apply(...resolveServiceOps(sim.tables, [requestedAbort(sim.tables, sim.web)]))
   t.same(sharesOf(sim), { v1: 1_000 })
   t.same([versions(sim.run()), sim.rollout.phase], ['v1 v1 v1', 'rolled-back'])
   t.throws(() => promotionOps(sim.web), /no canary to promote: its update was rolled back \(aborted on request\)/)
@@ -141,7 +141,7 @@ t.test('an aborted canary gets no requests if further deploys come before its ta
     const sim = new RolloutSimulation({ replicas: 3, routes, update: { canary: { percent: 10 } } }, { level })
       .deploy('v2')
       .run(20_000)
-    sim.apply(...decide(sim.tables, [requestedAbort(sim.tables, sim.web)]))
+    sim.apply(...resolveServiceOps(sim.tables, [requestedAbort(sim.tables, sim.web)]))
     return sim
   }
   for (const shape of [{}, { update: {} }]) {

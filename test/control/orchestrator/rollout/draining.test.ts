@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Task } from '../../../../lib/model/tasks/task.js'
-import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { specOf } from '../bench-cluster.js'
 import { RolloutSimulation, running, served } from './simulation.js'
 
@@ -41,9 +41,9 @@ t.test("a tenant's draining tasks keep their slots beyond twice its quota", asyn
     labels: {},
     settings: { allow: ['process'], ports: ['1-65535'], quota: { tasks: 3 } },
   })
-  sim.apply(...decide(sim.tables, [{ op: 'service.create', id, namespace: 'shop', spec: specAt(1) }]))
+  sim.apply(...resolveServiceOps(sim.tables, [{ op: 'service.create', id, namespace: 'shop', spec: specAt(1) }]))
   const counts = [2, 3, 4, 5].map((version) => {
-    sim.run(10_000).apply(...decide(sim.tables, [{ op: 'service.update', id, spec: specAt(version) }]))
+    sim.run(10_000).apply(...resolveServiceOps(sim.tables, [{ op: 'service.update', id, spec: specAt(version) }]))
     return sim
       .run(30_000)
       .tasks(id)

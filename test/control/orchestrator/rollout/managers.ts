@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import { applyCommand, decodeCommand, encodeCommand, Tables } from '../../../../lib/protocol/store/index.js'
-import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { packRow, unpackRow } from '../../../../lib/protocol/store/row-codec.js'
 import { group } from '../../../raft/core/harness.js'
 
@@ -33,7 +33,7 @@ export class Managers {
     const next = (old % 3) + 1
     if (loss === 'unsent') cluster.isolate(old)
     if (loss === 'uncommitted') cluster.lost = ({ to }) => to !== next
-    cluster.peer(old).node.propose(encodeCommand({ requestId, atMs, by: 'leader', ops: decide(this.tables, ops) }))
+    cluster.peer(old).node.propose(encodeCommand({ requestId, atMs, by: 'leader', ops: resolveServiceOps(this.tables, ops) }))
     cluster.settle()
     if (loss !== 'never') {
       cluster.isolate(old)

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
-import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { RolloutSimulation, restoreOps, stopOps } from './simulation.js'
 
 const routes = [{ host: 'web.test' }]
@@ -110,7 +110,7 @@ t.test('the good version serves again after a restart or a restore during a tria
 
 t.test('a requested rollback keeps the serving task until the good version listens again', async (t) => {
   const sim = simWith({ replicas: 1 }, { first: 'late' }).run().deploy('v2').run()
-  sim.apply(...decide(sim.tables, [requestedRollback(sim.tables, sim.web, undefined)]))
+  sim.apply(...resolveServiceOps(sim.tables, [requestedRollback(sim.tables, sim.web, undefined)]))
   t.same(sim.run(25_000).serving, ['v2', 'late'])
   t.same([sim.run().serving, sim.rollout.phase], [['late'], 'rolled-back'])
 })
@@ -137,6 +137,6 @@ t.test('a rollback from a canary waits for no port', async (t) => {
     .deploy('v2')
     .run()
   for (const task of sim.running(sim.id)) sim.observe(task, 'running', `not ready: no database`)
-  sim.apply(...decide(sim.tables, [requestedRollback(sim.tables, sim.web, undefined)]))
+  sim.apply(...resolveServiceOps(sim.tables, [requestedRollback(sim.tables, sim.web, undefined)]))
   t.equal(sim.run().rollout.phase, 'rolled-back')
 })

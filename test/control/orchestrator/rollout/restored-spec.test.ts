@@ -5,7 +5,7 @@ import { decode, encode } from '../../../../lib/base/wire/codec.js'
 import { requestedAbort, requestedRollback } from '../../../../lib/control/orchestrator/index.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import { guardWarnings } from '../../../../lib/model/traffic/route-guards.js'
-import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { packRow, unpackRow } from '../../../../lib/protocol/store/row-codec.js'
 import { RolloutSimulation } from './simulation.js'
 
@@ -17,10 +17,10 @@ function play(sim: RolloutSimulation, ...steps: readonly Step[]): RolloutSimulat
   for (const step of steps) {
     const { tables, id, web } = sim
     if (step === 'settle') sim.run()
-    else if (step === 'abort') sim.apply(...decide(tables, [requestedAbort(tables, web)]))
+    else if (step === 'abort') sim.apply(...resolveServiceOps(tables, [requestedAbort(tables, web)]))
     else if (typeof step === 'object')
-      sim.apply(...decide(tables, [{ op: 'service.update', id, spec: { ...web.spec, ...step } }]))
-    else sim.apply(...decide(tables, [requestedRollback(tables, web, step === 'back' ? undefined : step)]))
+      sim.apply(...resolveServiceOps(tables, [{ op: 'service.update', id, spec: { ...web.spec, ...step } }]))
+    else sim.apply(...resolveServiceOps(tables, [requestedRollback(tables, web, step === 'back' ? undefined : step)]))
   }
   return sim
 }
@@ -154,7 +154,7 @@ t.test('a later backup stays', async (t) => {
 t.test('a route that is taken refuses a request, but not a rescue', async (t) => {
   const sim = play(start(two()), { ...bad, ...guarded })
   const spec = { name: 'other', task, routes: [{ host: 'b.test' }] }
-  sim.apply(...decide(sim.tables, [{ op: 'service.create', id: 'other0000000', spec }]))
+  sim.apply(...resolveServiceOps(sim.tables, [{ op: 'service.create', id: 'other0000000', spec }]))
   t.throws(() => play(sim, 'back'), { message: /cannot be restored.*taken/ })
   t.strictSame([sim.run().serving, sim.web.spec.routes], [['v1'], guarded.routes])
 })

@@ -16,9 +16,9 @@ import type { Service } from '../../../../lib/model/spec/service.js'
 import type { Rollout } from '../../../../lib/model/tasks/rollout.js'
 import { isTerminal, type Task, type TaskState } from '../../../../lib/model/tasks/task.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { portWaitOf } from '../../../../lib/protocol/store/resources/service/port-wait.js'
-import type { View } from '../../../../lib/protocol/store/view.js'
+import type { StoreView } from '../../../../lib/protocol/store/view.js'
 import { BenchCluster, type NodeShape, type ServiceShape, specOf } from '../bench-cluster.js'
 
 export interface Report {
@@ -32,7 +32,7 @@ export interface Report {
  * rejected, and `pulls` prepares for 5 minutes. `unready` never gets ready, and `wavers` is ready for 1 s only. `deaf` never
  * listens, and `late` does after 30 s. `streams` drains for 10 minutes. Further words limit that to the named nodes or slots.
  */
-export function nextReport(view: View, task: Task): Report | undefined {
+export function nextReport(view: StoreView, task: Task): Report | undefined {
   const node = view.node(task.node ?? '')
   if (node === undefined || node.state === 'down' || isTerminal(task.observed)) return undefined
   const [word, ...only] = view.spec(task.service, task.specVersion)?.task.command ?? []
@@ -51,7 +51,7 @@ export function nextReport(view: View, task: Task): Report | undefined {
 }
 
 /** A node stops in order: its tasks end, and it is down. */
-export function stopOps(view: View, node: string): readonly Op[] {
+export function stopOps(view: StoreView, node: string): readonly Op[] {
   const updates = [...view.tasksOfNode(node)].map(({ handle }) => ({
     task: handle,
     state: 'shutdown' as const,
@@ -64,7 +64,7 @@ export function stopOps(view: View, node: string): readonly Op[] {
 }
 
 /** What a restore does to a service: its record stays, its tasks are gone, and no node has joined yet. */
-export function restoreOps(view: View, service: string): readonly Op[] {
+export function restoreOps(view: StoreView, service: string): readonly Op[] {
   const tasks = [...view.tasksOfService(service)].map(({ handle }) => handle)
   return [
     { op: 'tasks.remove', tasks },
@@ -100,7 +100,9 @@ export class RolloutSimulation extends BenchCluster {
       const software = { version: `0.${level}.0`, level }
       this.apply({ op: 'node.status', id, state: 'ready', message: '', description: { ...description, software } })
     }
-    this.apply(...decide(this.tables, [{ op: 'service.create', id: this.id, spec: specOf('web', running(first, shape)) }]))
+    this.apply(
+      ...resolveServiceOps(this.tables, [{ op: 'service.create', id: this.id, spec: specOf('web', running(first, shape)) }]),
+    )
     this.run(10_000)
     this.leastServing = Number.POSITIVE_INFINITY
   }
@@ -125,7 +127,7 @@ export class RolloutSimulation extends BenchCluster {
   deploy(command: string, shape: ServiceShape = {}): this {
     const { id, tables } = this
     const spec = this.specFor(command, shape)
-    this.apply(...decide(tables, [{ op: 'service.update', id, spec }, ...newDeploy(tables, id, spec)]))
+    this.apply(...resolveServiceOps(tables, [{ op: 'service.update', id, spec }, ...newDeploy(tables, id, spec)]))
     return this
   }
 

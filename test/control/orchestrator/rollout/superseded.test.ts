@@ -2,7 +2,7 @@
 import t from 'tap'
 import { instantReports } from '../../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../../lib/model/tasks/task.js'
-import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
+import { resolveServiceOps } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { specOf } from '../bench-cluster.js'
 import { RolloutSimulation, running } from './simulation.js'
 
@@ -13,7 +13,7 @@ function superseding(command: string): RolloutSimulation {
     ['service.update', 'v2'],
   ] as const) {
     const spec = specOf('api', running(version, { replicas: 2, update: { canary: { promote: 'manual' } } }))
-    sim.apply(...decide(sim.tables, [{ op, id: 'api000000000', spec }]))
+    sim.apply(...resolveServiceOps(sim.tables, [{ op, id: 'api000000000', spec }]))
     sim.run(60_000)
   }
   return sim

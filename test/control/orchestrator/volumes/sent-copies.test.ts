@@ -7,8 +7,8 @@ import { dataSwitchWarnings } from '../../../../lib/model/data/data-switch.js'
 import type { Mount } from '../../../../lib/model/data/mount.js'
 import type { Node } from '../../../../lib/model/nodes/node.js'
 import type { Task } from '../../../../lib/model/tasks/task.js'
-import { kinds } from '../../../../lib/protocol/store/rows.js'
-import { isMeantForData, type Shape } from '../../../../lib/runtime/files/merge.js'
+import { rowKinds } from '../../../../lib/protocol/store/rows.js'
+import { type FileState, isMeantForData } from '../../../../lib/runtime/files/merge.js'
 import { clusterOfThree } from '../../../scheduler/data-cluster.js'
 
 const copy = 'shop/nginx.conf'
@@ -78,7 +78,7 @@ t.test('a change that is reported late keeps the binding, binds again, or is an 
 t.test('a backup does not say that a copy is unchanged', async (t) => {
   const { tables, check } = running()
   check(false)
-  const { backup } = kinds.volume
+  const { backup } = rowKinds.volume
   const saved = backup !== 'dropped' && backup.save(tables.volume(name) as never, undefined as never, name)
   t.match([tables.volume(name), saved], [{ isUnchanged: true }, { name, isUnchanged: undefined }])
 })
@@ -95,7 +95,7 @@ t.test('a database, and a path without content, count as data from the start', a
   ]
   for (const [source, sizes, expected] of cases) {
     const files = Object.entries(sizes).map(
-      ([path, size]) => [`top${path}`, { type: 'file', content: `${size}:x` } as Shape] as const,
+      ([path, size]) => [`top${path}`, { type: 'file', content: `${size}:x` } as FileState] as const,
     )
     t.equal(isMeantForData(source, new Map(files)), expected, source)
   }

@@ -4,7 +4,7 @@ import { findCopies, findFailedCopies } from '../../../../lib/features/problems/
 import type { StoredBlob } from '../../../../lib/model/data/blob.js'
 import type { Node } from '../../../../lib/model/nodes/node.js'
 import type { VolumeTransfer } from '../../../../lib/protocol/contract/data/transfers.js'
-import { Draft } from '../../../../lib/protocol/store/draft.js'
+import { StoreDraft } from '../../../../lib/protocol/store/draft.js'
 import { blobOps } from '../../../../lib/protocol/store/resources/blob/ops.js'
 import { blobKey } from '../../../../lib/protocol/store/resources/blob/rows.js'
 import { Tables } from '../../../../lib/protocol/store/tables.js'
@@ -53,7 +53,7 @@ t.test('collection spares what is needed, what is being sent, and the layers of 
     { x: image('loose1'), loose1: {}, loose2: { reservedUntilMs: 9, ...image('loose3') }, loose3: {}, loose4: {} },
   )
   t.match(planBlobs(tables, 5), { ops: [{ op: 'blobs.collect' }], dueAtMs: 9 })
-  blobOps['blobs.collect'].apply(new Draft(tables, 1, { atMs: 5, by: 'leader' }), {})
+  blobOps['blobs.collect'].apply(new StoreDraft(tables, 1, { atMs: 5, by: 'leader' }), {})
   t.strictSame(
     Array.from(tables.blobs(), ({ digest }) => digest),
     ['loose1', 'loose2', 'loose3', 'x'],

@@ -1,7 +1,7 @@
 /** Checks that each fault of the membership simulator does what its name says, since other tests rely on that. */
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
-import type { Packet } from '../../../../lib/overlay/swim/index.js'
+import type { SwimPacket } from '../../../../lib/overlay/swim/index.js'
 import { healthyNetwork, OverlayNetwork, OverlaySim } from './index.js'
 
 const networkWith = (conditions: Partial<typeof healthyNetwork>, seed = 1): OverlayNetwork =>
@@ -23,7 +23,7 @@ function callsOf(sim: OverlaySim, index: number): Call[] {
     calls.push({ what: 'tick', atMs: nowMs, from: index })
     return tick(nowMs)
   }
-  core.receive = (nowMs, packet: Packet, lane) => {
+  core.receive = (nowMs, packet: SwimPacket, lane) => {
     calls.push({ what: 'receive', atMs: nowMs, from: sim.indexOf(packet.from) })
     return receive(nowMs, packet, lane)
   }

@@ -3,20 +3,20 @@ import { type Random, seededRandom } from '../../../../lib/base/random.js'
 import { EventQueue } from '../../../../lib/lab/sim/event-queue.js'
 import { sealBytes } from '../../../../lib/overlay/datagram/index.js'
 import {
-  type Effect,
-  type Lane,
   type MemberRecord,
-  type Packet,
   type PeerEvidence,
   packetBytes,
   type ResolvedSwimOptions,
   Roster,
   resolveSwimOptions,
-  revised,
+  reviseMember,
   rosterOf,
   SwimCore,
+  type SwimEffect,
   type SwimEvent,
+  type SwimLane,
   type SwimOptions,
+  type SwimPacket,
 } from '../../../../lib/overlay/swim/index.js'
 import { type Conditions, healthyNetwork, OverlayNetwork } from './conditions.js'
 import { RecordPool } from './record-pool.js'
@@ -69,7 +69,7 @@ interface SimMember {
 
 type SimEvent =
   | { readonly type: 'timer'; readonly member: SimMember; readonly epoch: number }
-  | { readonly type: 'arrive'; readonly member: SimMember; readonly packet: Packet; readonly lane: Lane }
+  | { readonly type: 'arrive'; readonly member: SimMember; readonly packet: SwimPacket; readonly lane: SwimLane }
   | { readonly type: 'act'; readonly callback: () => void }
 
 /** A membership event as one member observed it. */
@@ -258,7 +258,7 @@ export class OverlaySim {
   }
 
   /** Runs `callback` on a member's core and carries out the effects. */
-  command(index: number, callback: (core: SwimCore, nowMs: number) => readonly Effect[]): void {
+  command(index: number, callback: (core: SwimCore, nowMs: number) => readonly SwimEffect[]): void {
     const member = this.#at(index)
     this.#carry(member, callback(member.core, this.nowMs))
   }
@@ -327,7 +327,7 @@ export class OverlaySim {
   }
 
   /** Queues input for a paused or slow process. */
-  #queueUp(member: SimMember, read: () => readonly Effect[]): void {
+  #queueUp(member: SimMember, read: () => readonly SwimEffect[]): void {
     if (member.phase !== 'up') return
     if (member.inbox.length >= inboxMax) return
     const { epoch } = member
@@ -362,7 +362,7 @@ export class OverlaySim {
     member.inbox.length = 0
   }
 
-  #carry(member: SimMember, effects: readonly Effect[], isInstant = false): void {
+  #carry(member: SimMember, effects: readonly SwimEffect[], isInstant = false): void {
     for (const effect of effects) {
       switch (effect.type) {
         case 'send':
@@ -403,7 +403,7 @@ export class OverlaySim {
     this.#queue.after(Math.max(0, wakeAtMs - this.nowMs), { type: 'timer', member, epoch: member.epoch })
   }
 
-  #send(member: SimMember, packet: Packet, lane: Lane): void {
+  #send(member: SimMember, packet: SwimPacket, lane: SwimLane): void {
     const to = this.#members[this.indexOf(packet.to)]
     if (to === undefined || member.hasLocalFault) return
     member.sentPackets++
@@ -539,7 +539,7 @@ function seenFrom(side: number, fresh: readonly MemberRecord[]): MemberRecord[] 
     .slice(0, 2)
     .sort()
     .map((by) => ({ by, saw: 'silent' as const }))
-  return fresh.map((record, index) => (isOurs(index) ? record : revised(record, { state: 'dead', accusations })))
+  return fresh.map((record, index) => (isOurs(index) ? record : reviseMember(record, { state: 'dead', accusations })))
 }
 
 function idsOf(count: number, random: Random): NodeId[] {

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import t from 'tap'
 import type { NodeId } from '../../../../lib/base/ids.js'
-import type { Accusation, MemberRecord, Profile, SwimEvent } from '../../../../lib/overlay/swim/index.js'
+import type { Accusation, MemberProfile, MemberRecord, SwimEvent } from '../../../../lib/overlay/swim/index.js'
 import { OverlaySim } from './index.js'
 import { RecordPool } from './record-pool.js'
 
 const ids = ['aaaaaaaaaaaa', 'bbbbbbbbbbbb'] as NodeId[]
-const profiles = ['a:1', 'b:1'].map((address): Profile => ({ version: 1, address, lanes: 'both', meta: new Uint8Array() }))
+const profiles = ['a:1', 'b:1'].map((address): MemberProfile => ({ version: 1, address, lanes: 'both', meta: new Uint8Array() }))
 const accusation: fc.Arbitrary<Accusation> = fc.record({
   by: fc.constantFrom(...ids),
   saw: fc.constantFrom('silent', 'refused'),

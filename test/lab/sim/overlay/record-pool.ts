@@ -1,5 +1,5 @@
 import { hashText, mixBits } from '../../../../lib/base/hash.js'
-import type { MemberRecord, Share } from '../../../../lib/overlay/swim/index.js'
+import type { MemberRecord, RecordInterner } from '../../../../lib/overlay/swim/index.js'
 
 /** Pool slots per member: room for its current and earlier records, each with different sets of accusers. */
 const slotsPerMember = 128
@@ -16,7 +16,7 @@ export class RecordPool {
     this.#slots = Array.from({ length: 2 ** bits })
   }
 
-  readonly share: Share = (record) => {
+  readonly share: RecordInterner = (record) => {
     const at = hashOf(record) & (this.#slots.length - 1)
     const known = this.#slots[at]
     if (known !== undefined && isSame(known, record)) return known

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { Store } from '../../../../lib/protocol/store/store.js'
-import type { Change, ChangeKind, StoreChange } from '../../../../lib/protocol/store/watch/changes.js'
+import type { RecordChange, StoreChange, WatchedRowKind } from '../../../../lib/protocol/store/watch/changes.js'
 import { markEveryMs, queuedMax, retainedMax, Watchers, watchBufferBytesMax } from '../../../../lib/protocol/store/watch/watch.js'
 import { found, node, openHarness, put, service } from '../harness.js'
 
@@ -64,7 +64,7 @@ function named(change: StoreChange): string {
 }
 
 /** Collects events up to the first mark, or a single resync. */
-async function changesSince(store: Store, since: number, kinds?: readonly ChangeKind[]): Promise<StoreChange[]> {
+async function changesSince(store: Store, since: number, kinds?: readonly WatchedRowKind[]): Promise<StoreChange[]> {
   const reported: StoreChange[] = []
   for await (const change of store.watch({ since, ...(kinds && { kinds }) })) {
     if (change.type === 'mark') break
@@ -108,7 +108,8 @@ t.test('a reader can resume after any change, on any replica, without gaps or du
 t.test('a command’s last delivered change has the command’s version, and earlier changes have lower versions', async (t) => {
   const { store, submit } = await openHarness()
   await submit(put('a'), ...node('node00000001'), put('b'), ...node('node00000002'))
-  const versions = async (kinds?: readonly ChangeKind[]) => (await changesSince(store, 0, kinds)).map(({ version }) => version)
+  const versions = async (kinds?: readonly WatchedRowKind[]) =>
+    (await changesSince(store, 0, kinds)).map(({ version }) => version)
   t.same(await versions(), [0.125, 0.25, 0.375, 1])
   t.same(await versions(['kv']), [0.125, 1])
   t.same((await versions()).map(Math.round), [0, 0, 0, 1], 'a rounded version repeats changes but loses none')
@@ -208,9 +209,9 @@ t.test('an abandoned watch ends when its signal fires or the store closes', asyn
 t.test('buffered values are limited in bytes, and a reader that overflows gets a resync', async (t) => {
   const watchers = new Watchers(new ManualClock(), 0)
   const value = new Uint8Array(1024 * 1024)
-  const change = (version: number): Change => {
+  const change = (version: number): RecordChange => {
     const object = { key: 'k', value, version }
-    return { type: 'set', kind: 'kv', version, object, was: object } as unknown as Change
+    return { type: 'set', kind: 'kv', version, object, was: object } as unknown as RecordChange
   }
   const slow = watchers.watch()[Symbol.asyncIterator]()
   await slow.next()

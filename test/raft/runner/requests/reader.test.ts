@@ -1,6 +1,6 @@
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
-import { Reader } from '../../../../lib/raft/runner/requests/reader.js'
+import { ReadCoordinator } from '../../../../lib/raft/runner/requests/reader.js'
 
 /** A reader whose core never confirms a round by itself. A tick lasts 10 ms, and an election timeout 100 ms. */
 function setUp() {
@@ -8,7 +8,7 @@ function setUp() {
   const requests: Uint8Array[] = []
   const options = { clock: { now: () => nowMs }, random: seededRandom(1), tickMs: 10, electionTicks: 10, maxPendingReads: 9 }
   const node = { readIndex: (context: Uint8Array) => requests.push(context) }
-  const reader = new Reader(node as never, options as never, { appliedIndex: 1 } as never, () => undefined)
+  const reader = new ReadCoordinator(node as never, options as never, { appliedIndex: 1 } as never, () => undefined)
   const tickAfter = (ms: number) => {
     nowMs += ms
     reader.tick(nowMs, () => ({ voters: 3, reachable: 3 }) as never)

@@ -6,7 +6,7 @@ import { makeMessage } from '../../../../lib/raft/core/index.js'
 import { decodeResponse, encodeOffer, encodePiece } from '../../../../lib/raft/runner/snapshots/piece-codec.js'
 import type { PieceResponse } from '../../../../lib/raft/runner/snapshots/piece-protocol.js'
 import { encodeFrame, frameHead } from '../../../../lib/raft/runner/wire/raft-codec.js'
-import { MemoryFiles, nodeFiles, Snapshots, type WalFiles } from '../../../../lib/raft/wal/index.js'
+import { MemoryFiles, nodeFiles, SnapshotStore, type WalFiles } from '../../../../lib/raft/wal/index.js'
 import { bytes, Cluster, clusterId, ListMachine, type Peer, voters } from '../cluster.js'
 
 const MiB = 1024 * 1024
@@ -299,7 +299,7 @@ t.test('a file that is not what was announced is dropped and asked for anew', as
 /** A snapshot's file as a leader would send it. */
 async function fileOf(index: number) {
   const files = new MemoryFiles()
-  const snapshots = await Snapshots.open({ dir: '/s', files })
+  const snapshots = await SnapshotStore.open({ dir: '/s', files })
   const meta = { index, term: 3, confState: voters(1, 2, 3) }
   await snapshots.save(meta, [bytes('a\n'), bytes('b\n')])
   const reader = await snapshots.open(meta)

@@ -4,7 +4,7 @@ import { imagePathsOf } from '../../../../lib/model/data/volume.js'
 import { parseTaskText } from '../../../../lib/model/legacy-text/tasks.js'
 import { endedWithNode } from '../../../../lib/model/tasks/task.js'
 import { taskStatus } from '../../../../lib/model/tasks/task-status.js'
-import { observe } from '../../../../lib/runtime/agent/task-states.js'
+import { stateAfterStep } from '../../../../lib/runtime/agent/task-states.js'
 import { markOf } from '../../../../lib/runtime/drivers/docker/inspect-data.js'
 import { endedBeforeEngineStart } from '../../../../lib/runtime/drivers/docker/network/host-end.js'
 import { chooseVolumes } from '../../../../lib/runtime/drivers/docker/slot-volumes.js'
@@ -29,7 +29,7 @@ t.test('a clean exit on the signal of a stopping engine completes nothing and us
     state = 'new',
     reason = { code: 'finished' } as const,
     exitCode,
-  } = observe('running', { type: 'ended', code: 0, reason: parseTaskText('its Docker engine stopped or restarted') }) ?? {}
+  } = stateAfterStep('running', { type: 'ended', code: 0, reason: parseTaskText('its Docker engine stopped or restarted') }) ?? {}
   t.same([state, exitCode, endedWithNode({ observed: state, ...taskStatus(reason) })], ['failed', 0, true])
 })
 

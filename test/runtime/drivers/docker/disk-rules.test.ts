@@ -1,7 +1,7 @@
 import t from 'tap'
 import { writtenBytesOf } from '../../../../lib/runtime/drivers/docker/container-usage.js'
-import { Bystanders } from '../../../../lib/runtime/drivers/docker/disk/bystanders.js'
 import { blameAmong, pausesAfter } from '../../../../lib/runtime/drivers/docker/disk/rules.js'
+import { WriterDetector } from '../../../../lib/runtime/drivers/docker/disk/writer-detector.js'
 
 const mebibyte = 1024 ** 2
 
@@ -49,7 +49,7 @@ t.test('only those who fill a disk that is nearly full are stopped', async (t) =
 })
 
 t.test('a container that only mounts a growing volume is spared, if another explains the growth', async (t) => {
-  const bystanders = new Bystanders()
+  const bystanders = new WriterDetector()
   const sharer = (name: string, bytes?: number) => ({
     container: name,
     task: { service: name },

@@ -6,7 +6,12 @@ import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import t, { type Test } from 'tap'
 import { createPeer, dockerDriver, inlineDriver } from '../../../../lib/index.js'
-import { Engine, type EngineVersion, findEngineSocket, negotiate } from '../../../../lib/runtime/drivers/docker/engine.js'
+import {
+  Engine,
+  type EngineVersion,
+  findEngineSocket,
+  negotiateApiVersion,
+} from '../../../../lib/runtime/drivers/docker/engine.js'
 import { execIn } from '../../../../lib/runtime/drivers/docker/exec.js'
 import { eventually } from '../../../support/engine.js'
 
@@ -31,7 +36,7 @@ t.test('the API version is the newest that both sides know, or the oldest that t
     ['1.44', '1.52', '1.47'],
     ['1.60', '1.100', '1.60'],
   ] as const)
-    t.equal(negotiate({ Version: 'any', MinAPIVersion, ApiVersion }), chosen)
+    t.equal(negotiateApiVersion({ Version: 'any', MinAPIVersion, ApiVersion }), chosen)
 })
 
 t.test('DOCKER_HOST decides, and a remote engine is not used', async (t) => {

@@ -8,7 +8,7 @@ import { formatSubnet, freeSubnet, parseSubnet, type Subnet } from '../../../../
 import { imageHealthOf } from '../../../../lib/runtime/drivers/docker/create-body.js'
 import { transferFailureMessage } from '../../../../lib/runtime/drivers/docker/images/image-pull.js'
 import { defaultPools, routedSubnets, subnetSize } from '../../../../lib/runtime/drivers/docker/network/subnets.js'
-import { frames, logLinesOf, stampedLines } from '../../../../lib/runtime/drivers/docker/output.js'
+import { logLinesOf, outputFrames, stampedLines } from '../../../../lib/runtime/drivers/docker/output.js'
 import { PayloadFiles } from '../../../../lib/runtime/drivers/docker/payload-files.js'
 import { statsOf } from '../../../../lib/runtime/drivers/docker/stats.js'
 import { dockerDriver } from '../../../../lib/runtime/drivers/index.js'
@@ -30,7 +30,7 @@ t.test('a log keeps its text and time however the engine and the network cut it'
     const text = '✓'.repeat(length)
     const sent = Buffer.concat(cut(Buffer.from(`${text}\n`), 16_384).map(framed))
     const lines = []
-    for await (const some of stampedLines(frames(Readable.from(cut(sent, chunkBytes))))) lines.push(...logLinesOf(some))
+    for await (const some of stampedLines(outputFrames(Readable.from(cut(sent, chunkBytes))))) lines.push(...logLinesOf(some))
     const isStamped = lines.every(({ stream, at }) => stream === 'stderr' && at.toISOString() === '2030-01-02T03:04:05.678Z')
     return isStamped && lines.map((line) => line.text + (line.continues ? '' : '\n')).join('') === `${text}\n`
   })

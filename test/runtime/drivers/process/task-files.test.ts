@@ -25,7 +25,7 @@ import { processDriver } from '../../../../lib/runtime/drivers/index.js'
 import { isForsaken, LivenessSocket } from '../../../../lib/runtime/drivers/process/liveness-socket.js'
 import { findMarked } from '../../../../lib/runtime/drivers/process/proc-table.js'
 import {
-  forsaken,
+  findDeadPeers,
   isTmpfs,
   removeOwnFiles,
   removeSharedFiles,
@@ -284,7 +284,7 @@ t.test('without tmpfs any peer finds the files of a dead peer that had no direct
   const files = new TaskFiles(mark, undefined, nowhere)
   t.teardown(() => files.close())
   files.write('web.1.1', { secrets: secret(), configs: none })
-  const found = async () => (await forsaken(nowhere)).filter((each) => each.mark === mark)
+  const found = async () => (await findDeadPeers(nowhere)).filter((each) => each.mark === mark)
   t.same(await found(), [], 'while it lives nobody does')
   const dead = new LivenessSocket()
   dead.show(files.root)

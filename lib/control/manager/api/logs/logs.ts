@@ -5,11 +5,11 @@ import { levelOf } from '../../../../model/level.js'
 import { preDeployNameOf } from '../../../../model/spec/one-off.js'
 import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { Visibility } from '../../../../model/tenants/namespace.js'
-import type { Params } from '../../../../protocol/contract/control.js'
+import type { MethodParams } from '../../../../protocol/contract/control.js'
 import { isSearch } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine } from '../../../../protocol/contract/insight/logs.js'
 import { findService, findTask } from '../../../../protocol/store/index.js'
-import { within } from '../../../../protocol/store/within.js'
+import { namespaceView } from '../../../../protocol/store/namespace-view.js'
 import type { ControlDeps } from '../deps.js'
 import type { StreamContext } from '../handlers.js'
 import { presentMode } from '../present/present-mode.js'
@@ -17,7 +17,7 @@ import { accessLogs } from './access-logs.js'
 import { mergeLogs } from './merge-logs.js'
 import { type LogScope, rejectConflicts, retainedLogs } from './retained-logs.js'
 
-export async function* logs(deps: ControlDeps, query: Params<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
+export async function* logs(deps: ControlDeps, query: MethodParams<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
   // Only the leader may set `kept`: it makes a node take an id for that of a service.
   const { kept: _, ...request } = query
   const { signal } = context
@@ -33,7 +33,7 @@ export async function* logs(deps: ControlDeps, query: Params<'logs'>, context: S
   }
   rejectConflicts(request)
   if (request.access) {
-    const { id } = findService(within(store.view(), context), request.service ?? '')
+    const { id } = findService(namespaceView(store.view(), context), request.service ?? '')
     return yield* accessLogs(deps, id, request, signal)
   }
   let scope: LogScope
@@ -55,21 +55,21 @@ export async function* logs(deps: ControlDeps, query: Params<'logs'>, context: S
   }
   if (isRetained && !request.untilJobEnds) return yield* retainedLogs(deps, scope, request, signal)
   const isComplete = (): boolean => {
-    const job = within(store.view(), context).service(request.service ?? '')
+    const job = namespaceView(store.view(), context).service(request.service ?? '')
     return job === undefined || presentMode(store.view(), job).job?.state !== 'running'
   }
   yield* mergeLogs({ store, clock, tasks: scope.tasks, open, ...(request.untilJobEnds && { isComplete }) }, request, signal)
 }
 
 /** Resolves the name only once, so that followed logs continue while a removed service's tasks stop. */
-function scopeOf({ store }: ControlDeps, request: Params<'logs'>, visibility: Visibility): LogScope {
+function scopeOf({ store }: ControlDeps, request: MethodParams<'logs'>, visibility: Visibility): LogScope {
   if (request.service !== undefined) {
-    const { id, createdAtMs } = findService(within(store.view(), visibility), request.service)
+    const { id, createdAtMs } = findService(namespaceView(store.view(), visibility), request.service)
     return { service: id, createdAtMs, kept: {}, tasks: () => [...store.view().tasksOfService(id)] }
   }
   if (request.task === undefined)
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'logs: name a service or a task', { option: 'service' })
-  const { service, slot, generation, handle, createdAtMs } = findTask(within(store.view(), visibility), request.task)
+  const { service, slot, generation, handle, createdAtMs } = findTask(namespaceView(store.view(), visibility), request.task)
   // A name like web.1 follows the slot; an id is that one attempt.
   const isAttempt = parseTaskId(request.task) !== undefined
   return {
@@ -82,18 +82,18 @@ function scopeOf({ store }: ControlDeps, request: Params<'logs'>, visibility: Vi
 }
 
 /** The last pre-deploy job that succeeded, by its name or by the id of its task. The caller must be able to see its service. */
-function preDeployScopeOf({ store }: ControlDeps, request: Params<'logs'>, visibility: Visibility): LogScope | undefined {
+function preDeployScopeOf({ store }: ControlDeps, request: MethodParams<'logs'>, visibility: Visibility): LogScope | undefined {
   const id = parseTaskId(request.task ?? '')?.service
   const parent = [...store.view().servicesIn(visibility.namespace)].find(
     (each) => each.preDeployJob !== undefined && (each.preDeployJob === id || preDeployNameOf(each) === request.service),
   )
-  const { preDeployJob: service, createdAtMs } = (parent && within(store.view(), visibility).service(parent.id)) ?? {}
+  const { preDeployJob: service, createdAtMs } = (parent && namespaceView(store.view(), visibility).service(parent.id)) ?? {}
   return service === undefined ? undefined : { service, createdAtMs, kept: {}, tasks: () => [] }
 }
 
 /** A task or a slot that the cluster no longer lists. The caller must be able to see its service. */
 function goneScopeOf({ store }: ControlDeps, ref: string | undefined, visibility: Visibility): LogScope | undefined {
-  const view = within(store.view(), visibility)
+  const view = namespaceView(store.view(), visibility)
   const attempt = parseTaskId(ref ?? '')
   const [, name = '', slot] = /^(.+)\.(\d{1,9})$/.exec(ref ?? '') ?? []
   const service = attempt ? view.service(attempt.service) : (view.serviceByName(name) ?? view.service(name))

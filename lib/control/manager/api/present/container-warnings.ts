@@ -4,12 +4,12 @@ import type { Service } from '../../../../model/spec/service.js'
 import { containerKeyOf, newContainerText, shareContainers, startFirstText } from '../../../../model/stacks/container-reuse.js'
 import { hasEnded } from '../../../../model/tasks/rollout.js'
 import { hasRollouts } from '../../../../model/tasks/rollout-policy.js'
-import type { View } from '../../../../protocol/store/view.js'
+import type { StoreView } from '../../../../protocol/store/view.js'
 import { policyOf } from '../../../orchestrator/rollout/policy.js'
 import { isServing } from '../../../orchestrator/task-predicates.js'
 
 /** @param was The service before the command. */
-export function containerWarnings(view: View, was: Service): readonly string[] {
+export function containerWarnings(view: StoreView, was: Service): readonly string[] {
   const service = view.service(was.id)
   const [before, spec] = [view.spec(was.id, was.specVersion), service && view.spec(was.id, service.specVersion)]
   if (!service || !before || !spec || containerKeyOf(before) === undefined || !hasRollouts(service.spec)) return []

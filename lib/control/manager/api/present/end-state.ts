@@ -4,7 +4,7 @@ import type { PayloadKind } from '../../../../model/data/payload.js'
 import { sealingBytesMax } from '../../../../model/data/secret.js'
 import { levelOf } from '../../../../model/level.js'
 import { resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
-import type { Overlap, Release } from '../../../../model/stacks/release.js'
+import type { QuotaCredit, Release } from '../../../../model/stacks/release.js'
 import { submissionLevel } from '../../../../model/stacks/release-run.js'
 import { type Namespace, namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { QuotaName } from '../../../../model/tenants/quota.js'
@@ -15,17 +15,17 @@ import {
   demandNames,
   demandOf,
   demandOfService,
-  nothing,
+  noDemand,
 } from '../../../../protocol/store/resources/namespace/demand.js'
 import { scopedIn } from '../../../../protocol/store/resources/namespace/queries.js'
 import { inUnit, quotaOf, quotas, rejectOverQuota } from '../../../../protocol/store/resources/namespace/quotas.js'
 import { dispensablePayloads } from '../../../../protocol/store/resources/payload/reclaim.js'
-import { measured, servicesOfStack } from '../../../../protocol/store/resources/release/capture.js'
+import { measureSpec, servicesOfStack } from '../../../../protocol/store/resources/release/capture.js'
 import { entryBytes } from '../../../../protocol/store/resources/release/queries.js'
-import type { View } from '../../../../protocol/store/view.js'
+import type { StoreView } from '../../../../protocol/store/view.js'
 
 /** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA with the present use, and what the whole change adds */
-export function rejectEndState(view: View, tenant: Namespace, change: CheckedChange): void {
+export function rejectEndState(view: StoreView, tenant: Namespace, change: CheckedChange): void {
   const { services = [], removed = [], networks = [] } = change
   rejectSum(
     view,
@@ -44,7 +44,7 @@ export function rejectEndState(view: View, tenant: Namespace, change: CheckedCha
   rejectTooManyVolumes(view, tenant.name, written)
   const gone = [...new Set(removed)].flatMap((name) => view.serviceByName(name, tenant.name) ?? [])
   const freed = gone.map((service) => ({ name: service.spec.name, demand: demandOfService(view, tenant, service) }))
-  const peak = { ...nothing }
+  const peak = { ...noDemand }
   for (const quota of demandNames) {
     const items = [
       ...freed.map(({ name, demand }) => ({ name, more: -demand[quota] })),
@@ -58,7 +58,7 @@ export function rejectEndState(view: View, tenant: Namespace, change: CheckedCha
 }
 
 /** Earlier values give way as each new value is written. */
-function rejectPayloads(view: View, namespace: string, kind: PayloadKind, added: readonly SizedPayload[]): void {
+function rejectPayloads(view: StoreView, namespace: string, kind: PayloadKind, added: readonly SizedPayload[]): void {
   if (added.length === 0) return
   const items = [
     ...dispensablePayloads(view, namespace, kind).map(({ name, sizeBytes }) => ({ name, count: -1, more: -sizeBytes })),
@@ -76,7 +76,7 @@ function rejectPayloads(view: View, namespace: string, kind: PayloadKind, added:
 
 /** The rejection names the first item that does not fit after everything is given back. */
 function rejectSum(
-  view: View,
+  view: StoreView,
   namespace: string,
   kind: string,
   quota: QuotaName,
@@ -97,20 +97,20 @@ function rejectSum(
 
 /** What a release that begins will give back, and what it will add to the history. Nothing in `default`. */
 export function forecastOf(
-  view: View,
+  view: StoreView,
   of: Pick<Release, 'namespace' | 'stack'>,
   { services = [], removed = [] }: CheckedChange,
-): { readonly overlap?: Overlap; readonly comingBytes?: number } {
+): { readonly overlap?: QuotaCredit; readonly comingBytes?: number } {
   const tenant = view.namespace(namespaceOf(of))
   if (tenant === undefined) return {}
-  const ends = new Map(removed.map((name) => [name, nothing]))
+  const ends = new Map(removed.map((name) => [name, noDemand]))
   // From level 7 the record also lists each service, and about one step for each change.
   const listed = levelOf(view.cluster) < submissionLevel ? 0 : 2 * (services.length + removed.length) + 1
   let comingBytes = (removed.length + listed) * entryBytes
   for (const inputSpec of services) {
     const { spec, resolved } = resolveServiceSpec(inputSpec)
     ends.set(spec.name, demandOf(view, tenant, spec, resolved))
-    const { digest, sizeBytes } = measured(spec)
+    const { digest, sizeBytes } = measureSpec(spec)
     comingBytes += 2 * entryBytes + (view.releasedSpec(of, digest) === undefined ? sizeBytes : 0)
   }
   const leaving = servicesOfStack(view, of).flatMap((service) => {

@@ -6,11 +6,11 @@ import { cancellationOf, type RunRecord } from '../../../../model/tasks/job-run.
 import { taskId } from '../../../../model/tasks/task.js'
 import type { JobStatus, PastRun, Service } from '../../../../protocol/contract/service-state.js'
 import { stopOf } from '../../../../protocol/store/resources/service/stopped.js'
-import type { View } from '../../../../protocol/store/view.js'
+import type { StoreView } from '../../../../protocol/store/view.js'
 import { placementBlocker, summaryOf } from '../../../../scheduler/index.js'
 import { desiredOf, outcomeOf, runOf, type StartGate, startGateOf, upcomingMs } from '../../../orchestrator/index.js'
 
-export function presentMode(view: View, service: ServiceRecord): Pick<Service, 'desired' | 'gate' | 'job' | 'why'> {
+export function presentMode(view: StoreView, service: ServiceRecord): Pick<Service, 'desired' | 'gate' | 'job' | 'why'> {
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined) return { desired: 0 }
   const { isGlobal, job } = spec.mode
@@ -31,7 +31,7 @@ function presentGate(gate: StartGate): Pick<Service, 'gate'> {
   }
 }
 
-function presentRun(view: View, service: ServiceRecord, gate: StartGate): Pick<Service, 'job' | 'why'> {
+function presentRun(view: StoreView, service: ServiceRecord, gate: StartGate): Pick<Service, 'job' | 'why'> {
   const run = runOf(view, service)
   const history = presentHistory(view, service)
   if (run === undefined) return { job: { state: 'scheduled', completed: 0, ...history } }
@@ -43,13 +43,13 @@ function presentRun(view: View, service: ServiceRecord, gate: StartGate): Pick<S
   return { job: { state, ...fields, ...(state === 'succeeded' && { exitCode: 0 }) } }
 }
 
-function presentStoppedRun(view: View, service: ServiceRecord): Pick<Service, 'job'> {
+function presentStoppedRun(view: StoreView, service: ServiceRecord): Pick<Service, 'job'> {
   const { job } = presentRun(view, service, { state: 'open' })
   return job ? { job: job.state === 'running' || cancellationOf(service) ? { ...job, state: 'stopped' } : job } : {}
 }
 
 /** Below level 5 skipped times are not recorded, so the next time is not known either. */
-function presentHistory(view: View, service: ServiceRecord): Partial<JobStatus> {
+function presentHistory(view: StoreView, service: ServiceRecord): Partial<JobStatus> {
   const { runs, succeededAtMs, skipped } = service
   const nextMs = levelOf(view.cluster) < 5 || service.stopped ? undefined : upcomingMs(view, service)
   return {
@@ -71,7 +71,7 @@ function presentPastRun({ startedAtMs, endedAtMs, scheduledForMs, ...fields }: R
 }
 
 /** A paused or draining node gets no new task, but the task that it has still belongs to the service. */
-function runningOnClosed(view: View, { id }: ServiceRecord): number {
+function runningOnClosed(view: StoreView, { id }: ServiceRecord): number {
   const nodes = [...view.runningOfService(id).keys()].map((node) => view.node(node))
   return nodes.filter((node) => node !== undefined && node.availability !== 'active' && node.state !== 'down').length
 }

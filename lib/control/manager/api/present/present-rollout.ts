@@ -9,10 +9,14 @@ import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
 import { guardWarnings } from '../../../../model/traffic/route-guards.js'
 import type { ServiceVersion } from '../../../../protocol/contract/rollouts.js'
 import type { Rollout, Service } from '../../../../protocol/contract/service-state.js'
-import type { View } from '../../../../protocol/store/view.js'
+import type { StoreView } from '../../../../protocol/store/view.js'
 import { type CanaryTraffic, isIdle } from '../../../orchestrator/index.js'
 
-export function presentRollout(view: View, service: ServiceRecord, record: RolloutRecord): Pick<Service, 'rollout' | 'update'> {
+export function presentRollout(
+  view: StoreView,
+  service: ServiceRecord,
+  record: RolloutRecord,
+): Pick<Service, 'rollout' | 'update'> {
   const { specVersion, done, total, deadlineAtMs, failedTask, rollback, isDismissed } = record
   const spec = view.spec(service.id, service.specVersion)
   const cause = serviceReasonOf(record.reason)
@@ -72,7 +76,7 @@ function swarmState({ phase, rollback }: RolloutRecord): string {
 }
 
 /** Newest first. */
-export function presentVersions(view: View, { id, spec, specVersion, kept = [] }: ServiceRecord): readonly ServiceVersion[] {
+export function presentVersions(view: StoreView, { id, spec, specVersion, kept = [] }: ServiceRecord): readonly ServiceVersion[] {
   const earlier = kept.map(({ specVersion, verdict, replacedAtMs }) => ({
     specVersion,
     isCurrent: false,

@@ -9,13 +9,13 @@ import { returnsUntilMs } from '../../../../model/nodes/node.js'
 import { nodeReason } from '../../../../model/nodes/node-status.js'
 import { describeDiskError, describeStall } from '../../../../model/nodes/stalled-disk.js'
 import type { TaskReason } from '../../../../model/reasons/task.js'
-import type { Autoscaled } from '../../../../model/spec/autoscale.js'
+import type { AutoscaleRecord } from '../../../../model/spec/autoscale.js'
 import { isFailing, isUnready } from '../../../../model/spec/health.js'
 import type { Service as ServiceRecord } from '../../../../model/spec/service.js'
 import { openCanaryOf } from '../../../../model/tasks/canary.js'
 import { cancellationOf } from '../../../../model/tasks/job-run.js'
 import type { RebalanceRecord } from '../../../../model/tasks/rebalance.js'
-import { isTerminal, rank, type Task as TaskRecord, taskId } from '../../../../model/tasks/task.js'
+import { isTerminal, type Task as TaskRecord, taskId, taskStateRank } from '../../../../model/tasks/task.js'
 import { taskStatus, taskText } from '../../../../model/tasks/task-status.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Network as NetworkRecord } from '../../../../model/traffic/network.js'
@@ -29,7 +29,7 @@ import type { KeyObject } from '../../../../protocol/contract/watch.js'
 import { networkProblemOf } from '../../../../protocol/store/resources/routed/tunnels.js'
 import { portWaitOf } from '../../../../protocol/store/resources/service/port-wait.js'
 import { stopOf } from '../../../../protocol/store/resources/service/stopped.js'
-import type { View } from '../../../../protocol/store/view.js'
+import type { StoreView } from '../../../../protocol/store/view.js'
 import {
   blockedUpdateReason,
   cancelledPreDeployOf,
@@ -56,12 +56,12 @@ export interface LiveClusterState {
   readonly isSilent?: ((node: NodeRecord) => boolean) | undefined
   /** Why a pending task is not placed; known on the leader. */
   pendingReason(task: TaskRecord): TaskReason | undefined
-  current(view: View, task: TaskRecord): boolean
+  current(view: StoreView, task: TaskRecord): boolean
   /** How the slot ended, if this task is its final attempt. */
-  slotEnd(view: View, task: TaskRecord): 'exhausted' | 'finished' | undefined
+  slotEnd(view: StoreView, task: TaskRecord): 'exhausted' | 'finished' | undefined
 }
 
-export function presentService(view: View, service: ServiceRecord, isSilent?: LiveClusterState['isSilent']): Service {
+export function presentService(view: StoreView, service: ServiceRecord, isSilent?: LiveClusterState['isSilent']): Service {
   const ports = view.spec(service.id, service.specVersion)?.ports
   const [stop, cancelled] = [stopOf(view, service), cancellationOf(service) ?? cancelledPreDeployOf(view, service)]
   const networkProblem = stop ? undefined : networkProblemOf(view, service)
@@ -96,20 +96,20 @@ export function presentService(view: View, service: ServiceRecord, isSilent?: Li
   }
 }
 
-function presentCompleted(view: View, { id, spec: { mode, restart } }: ServiceRecord): Pick<Service, 'completed'> {
+function presentCompleted(view: StoreView, { id, spec: { mode, restart } }: ServiceRecord): Pick<Service, 'completed'> {
   if (mode?.job !== undefined || (restart?.when ?? 'any') === 'any') return {}
   const completed = [...view.taskCounts(id).eventful].filter((slot) => slotEnd(view, id, slot)?.kind === 'finished').length
   return completed === 0 ? {} : { completed }
 }
 
-function presentPortCheck(view: View, service: ServiceRecord): Pick<Service, 'portCheck' | 'why'> {
+function presentPortCheck(view: StoreView, service: ServiceRecord): Pick<Service, 'portCheck' | 'why'> {
   const port = portWaitOf(view, service)
   if (port === undefined) return {}
   const { hasFailed, task, why } = port
   return { portCheck: { state: hasFailed ? 'failed' : 'waiting', ...(task && { task }) }, ...(why && { why }) }
 }
 
-function presentScaling({ replicas, atMs, reason, obstacle }: Autoscaled): Pick<Service, 'asleep' | 'scaling'> {
+function presentScaling({ replicas, atMs, reason, obstacle }: AutoscaleRecord): Pick<Service, 'asleep' | 'scaling'> {
   return {
     ...(replicas === 0 && { asleep: true }),
     scaling: { changedAt: new Date(atMs), reason, ...(obstacle && { obstacle }) },
@@ -120,14 +120,14 @@ function presentRebalance({ atMs: _atMs, moves: _moves, ...rebalance }: Rebalanc
   return { rebalance }
 }
 
-function presentReadiness(view: View, { id, spec }: ServiceRecord, running: number): Pick<Service, 'ready' | 'why'> {
+function presentReadiness(view: StoreView, { id, spec }: ServiceRecord, running: number): Pick<Service, 'ready' | 'why'> {
   const unready = unreadyTasksOf(view, id)
   const [first] = unready
   const ready = Math.max(0, running - unready.filter(({ observed }) => observed === 'running').length)
   return { ready, ...(first && { why: `${spec.name}.${first.slot} is ${taskText(first)}` }) }
 }
 
-export function presentTask(view: View, task: TaskRecord, liveState: LiveClusterState): Task {
+export function presentTask(view: StoreView, task: TaskRecord, liveState: LiveClusterState): Task {
   const serviceName = serviceNameOf(view, task)
   const end = liveState.slotEnd(view, task)
   const node = task.node === undefined || isTerminal(task.observed) ? undefined : view.node(task.node)
@@ -166,7 +166,7 @@ export function presentTask(view: View, task: TaskRecord, liveState: LiveCluster
 }
 
 /** What the manager knows beyond the task's last report. It never hides a failing check. */
-function liveReasonOf(view: View, task: TaskRecord, liveState: LiveClusterState): TaskReason | undefined {
+function liveReasonOf(view: StoreView, task: TaskRecord, liveState: LiveClusterState): TaskReason | undefined {
   if (task.observed === 'pending') return liveState.pendingReason(task)
   const blocker = nodeBlockerOf(view, task)
   if (blocker !== undefined) return blocker
@@ -177,29 +177,29 @@ function liveReasonOf(view: View, task: TaskRecord, liveState: LiveClusterState)
 }
 
 /** Why the task's node cannot start or stop it. */
-function nodeBlockerOf(view: View, task: TaskRecord): TaskReason | undefined {
+function nodeBlockerOf(view: StoreView, task: TaskRecord): TaskReason | undefined {
   const node = isTerminal(task.observed) ? undefined : view.node(task.node ?? '')
   if (node?.state !== 'ready') return undefined
-  if (rank(task.desired) <= rank('running'))
+  if (taskStateRank(task.desired) <= taskStateRank('running'))
     return waitsForDisk(view, task) ? { code: 'start-delayed', detail: describeStall([node.name]) } : undefined
   const trouble = node.description?.driverStatus?.[view.spec(task.service, task.specVersion)?.task.driver ?? '']?.trouble
   const detail = node.isStalled ? describeStall([node.name]) : trouble
   return detail === undefined ? undefined : { code: 'node-unfit', detail }
 }
 
-function isCanary(view: View, task: TaskRecord): boolean {
+function isCanary(view: StoreView, task: TaskRecord): boolean {
   const service = view.service(task.service)
   const canary = service && openCanaryOf(service)
-  if (canary === undefined || isTerminal(task.observed) || rank(task.desired) > rank('running')) return false
+  if (canary === undefined || isTerminal(task.observed) || taskStateRank(task.desired) > taskStateRank('running')) return false
   return task.specVersion >= canary.fromVersion
 }
 
-function readyOf(view: View, task: TaskRecord): Pick<Task, 'ready'> | undefined {
+function readyOf(view: StoreView, task: TaskRecord): Pick<Task, 'ready'> | undefined {
   if (task.observed !== 'starting' && task.observed !== 'running') return undefined
   return view.spec(task.service, task.specVersion)?.task.ready && { ready: task.observed === 'running' && !isUnready(task) }
 }
 
-function imageOf(view: View, { service, specVersion, node = '' }: TaskRecord): Pick<Task, 'image'> | undefined {
+function imageOf(view: StoreView, { service, specVersion, node = '' }: TaskRecord): Pick<Task, 'image'> | undefined {
   const { image, localImage } = view.spec(service, specVersion)?.task ?? {}
   if (image === undefined) return undefined
   const id = localImage?.stored ?? localImage?.ids[view.node(node)?.name ?? '']
@@ -207,13 +207,13 @@ function imageOf(view: View, { service, specVersion, node = '' }: TaskRecord): P
 }
 
 /** True if the task should stop but its node is down, so its real state is unknown. */
-function isLeftBehind(view: View, { node, observed, desired }: TaskRecord): boolean {
-  if (node === undefined || isTerminal(observed) || rank(desired) <= rank('running')) return false
+function isLeftBehind(view: StoreView, { node, observed, desired }: TaskRecord): boolean {
+  if (node === undefined || isTerminal(observed) || taskStateRank(desired) <= taskStateRank('running')) return false
   return view.node(node)?.state === 'down'
 }
 
 /** Falls back to the task's spec, so that the tasks of a removed service still show its name. */
-export function serviceNameOf(view: Pick<View, 'service' | 'spec'>, task: TaskRecord): string {
+export function serviceNameOf(view: Pick<StoreView, 'service' | 'spec'>, task: TaskRecord): string {
   return view.service(task.service)?.spec.name ?? view.spec(task.service, task.specVersion)?.name ?? task.service
 }
 
@@ -227,7 +227,11 @@ export function withOwnTasks(node: Node, principal: Principal): Node {
 }
 
 /** Sums up the tasks on a node, of the services that count. */
-export function reservationsOf(view: View, node: string, counts = (_service: string) => true): Pick<Node, 'reserved' | 'tasks'> {
+export function reservationsOf(
+  view: StoreView,
+  node: string,
+  counts = (_service: string) => true,
+): Pick<Node, 'reserved' | 'tasks'> {
   let cpuNanos = 0
   let memoryBytes = 0
   let tasks = 0
@@ -262,7 +266,7 @@ function presentLoad(load: ReportedLoad | undefined): ReportedLoad | undefined {
 
 const silentNode = { state: 'unknown', why: legacyNodeText['no-leader'], reason: { code: 'no-leader' }, load: undefined } as const
 
-export function presentNode(view: View, node: NodeRecord, liveState: LiveClusterState): Node {
+export function presentNode(view: StoreView, node: NodeRecord, liveState: LiveClusterState): Node {
   const troubles = node.state === 'ready' ? driverTroubles(node) : undefined
   const diskError = node.state === 'ready' ? undefined : liveState.diskError?.(node.id)
   const exit = diskError && describeDiskError(diskError)
@@ -295,7 +299,7 @@ export function presentNode(view: View, node: NodeRecord, liveState: LiveCluster
 
 /** The default network has no timestamps and uses the cluster's founding time. */
 export function presentNetwork(
-  view: View,
+  view: StoreView,
   { id, name, labels, version, createdAtMs, updatedAtMs, engine, namespace, note, routedSubnet }: NetworkRecord,
 ): Network {
   const foundedMs = view.cluster?.createdAtMs ?? 0

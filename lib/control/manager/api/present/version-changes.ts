@@ -6,11 +6,11 @@ import type { FieldChange } from '../../../../model/tasks/service-plan.js'
 import { withoutValues } from '../../../../model/tenants/hidden.js'
 import { guardWarnings } from '../../../../model/traffic/route-guards.js'
 import type { ServiceVersion } from '../../../../protocol/contract/rollouts.js'
-import type { View } from '../../../../protocol/store/view.js'
+import type { StoreView } from '../../../../protocol/store/view.js'
 import { restoredSpec } from '../../../orchestrator/index.js'
 
 /** @param versions Newest first. */
-export function withChanges(view: View, service: Service, versions: readonly ServiceVersion[]): readonly ServiceVersion[] {
+export function withChanges(view: StoreView, service: Service, versions: readonly ServiceVersion[]): readonly ServiceVersion[] {
   const specOf = ({ specVersion, isCurrent }: ServiceVersion): ServiceSpec =>
     (isCurrent ? undefined : view.spec(service.id, specVersion)?.source) ?? service.spec
   const isNoScale = ({ path }: FieldChange): boolean => path !== 'mode.replicas'
@@ -24,7 +24,11 @@ export function withChanges(view: View, service: Service, versions: readonly Ser
   })
 }
 
-function onRollback(view: View, service: Service, to: number): Pick<ServiceVersion, 'changesOnRollback' | 'warningsOnRollback'> {
+function onRollback(
+  view: StoreView,
+  service: Service,
+  to: number,
+): Pick<ServiceVersion, 'changesOnRollback' | 'warningsOnRollback'> {
   const { spec } = restoredSpec(view, service, { to })
   const warnings = guardWarnings(service.spec, spec)
   return { changesOnRollback: presentChanges(service.spec, spec), ...(warnings.length > 0 && { warningsOnRollback: warnings }) }

@@ -5,7 +5,7 @@ import { schemaOf } from '../../../../model/spec/spec-field.js'
 import { readUsers } from '../../../../model/traffic/htpasswd.js'
 import { routeOptionFields } from '../../../../model/traffic/route-option-fields.js'
 import { isRestricted, type RouteOptions } from '../../../../model/traffic/route-options.js'
-import { check } from '../../../../model/validate.js'
+import { checkSchema } from '../../../../model/validate.js'
 import { namespaceLabel } from '../deploy-plan.js'
 import { type Diagnostics, recordError, reportNoEffect } from '../diagnostics.js'
 import { omitUndefined, unlessEmpty } from '../readers.js'
@@ -148,7 +148,7 @@ export class Middlewares {
 /** Why the model refuses the options. */
 export function faultOf(options: RouteOptions): string | undefined {
   try {
-    check(optionsSchema, options, '')
+    checkSchema(optionsSchema, options, '')
     return undefined
   } catch (error) {
     if (!isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) throw error

@@ -5,7 +5,7 @@ import { pause } from '../../../../base/pause.js'
 import { escapeControls } from '../../../../base/text/escape-controls.js'
 import { invalidOption } from '../../../../model/options.js'
 import { takeUntil } from '../../../../peer/offline/restore.js'
-import type { RunHead } from '../../../../peer/offline/restore-marker.js'
+import type { RunRestoreHeader } from '../../../../peer/offline/restore-marker.js'
 import { foundFromRun, isFounded, restoreRun } from '../../../../peer/offline/restore-run.js'
 import type { CliDeps, PeerHandle } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
@@ -75,7 +75,7 @@ export async function foundFromStdin(
   const input = stdinOf(deps)
   const start = await takeUntil(input, (bytes) => bytes.includes('\n'))
   if (!start.includes('\n')) throw invalidOption('file', 'only skein server add --restore runs this command', undefined)
-  const { url, key, facts, skipCompletedJobs } = JSON.parse(start.toString('utf8', 0, start.indexOf('\n'))) as RunHead
+  const { url, key, facts, skipCompletedJobs } = JSON.parse(start.toString('utf8', 0, start.indexOf('\n'))) as RunRestoreHeader
   async function* state(): AsyncGenerator<Uint8Array> {
     yield start.subarray(start.indexOf('\n') + 1)
     yield* input

@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, bytes, natural, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import {
-  type AccessKey,
+  type AccessKeyRecord,
   accessKeysMax,
   holderOf,
   idOfKey,
@@ -11,7 +11,7 @@ import {
   revokedKeysRetained,
 } from '../../../../model/tenants/access-key.js'
 import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
@@ -71,7 +71,7 @@ export const accessKeyOps = {
   }),
 }
 
-export function revokeKey(draft: Draft, key: AccessKey): void {
+export function revokeKey(draft: StoreDraft, key: AccessKeyRecord): void {
   const { tables, version, atMs } = draft
   draft.write({ kind: 'accessKey', key: key.id, record: undefined })
   const rowKey = `${String(version).padStart(16, '0')} ${key.id}`

@@ -1,9 +1,9 @@
 /** Checks whether an access key still counts. Pure. */
 import { SkeinError } from '../../../../base/errors.js'
-import { type AccessKey, holderOf, type KeyHolder, labelOfKey } from '../../../../model/tenants/access-key.js'
-import type { View } from '../../view.js'
+import { type AccessKeyRecord, holderOf, type KeyHolder, labelOfKey } from '../../../../model/tenants/access-key.js'
+import type { StoreView } from '../../view.js'
 
-type KeyView = Pick<View, 'accessKey' | 'revokedKey'>
+type KeyView = Pick<StoreView, 'accessKey' | 'revokedKey'>
 
 /** The reason why the key with this id is refused, if there is one. */
 export function rejectionOfKey(view: KeyView, id: string, wallMs: number): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> | undefined {
@@ -15,7 +15,11 @@ export function rejectionOfKey(view: KeyView, id: string, wallMs: number): Skein
 }
 
 /** The unexpired keys that an admin's key has created, and those that these have created. */
-export function keysCreatedBy(view: Pick<View, 'accessKeys'>, key: AccessKey, wallMs: number): readonly AccessKey[] {
+export function keysCreatedBy(
+  view: Pick<StoreView, 'accessKeys'>,
+  key: AccessKeyRecord,
+  wallMs: number,
+): readonly AccessKeyRecord[] {
   const found = new Set([key])
   for (const creator of found) {
     if (creator.role !== 'admin') continue

@@ -1,8 +1,8 @@
 /** Access keys, what is left of revoked keys, and the anchors that their strings pin. */
 
 import { bytes, oneOf, string } from '../../../../base/wire/decode.js'
-import { type AccessKey, type KeyAnchor, keyRoles, type RevokedKey } from '../../../../model/tenants/access-key.js'
-import { resealed, unchanged, unsealed, withRaisedVersion } from '../../backup-rule.js'
+import { type AccessKeyRecord, type KeyAnchor, keyRoles, type RevokedKey } from '../../../../model/tenants/access-key.js'
+import { resealRecord, unchanged, unsealRecord, withRaisedVersion } from '../../backup-rule.js'
 import { NamedTable } from '../../collections/named-table.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { count, fields, openFields, plain, text } from '../../forms.js'
@@ -15,7 +15,7 @@ export const accessKeys = defineResource({
     accessKey: kindOfRow({
       code: 26,
       key: string,
-      form: openFields<AccessKey>({
+      form: openFields<AccessKeyRecord>({
         ...holder,
         fingerprint: text,
         anchor: text,
@@ -37,13 +37,13 @@ export const accessKeys = defineResource({
       key: string,
       form: fields<KeyAnchor>({ id: text, certificate: plain(bytes), sealed: plain(bytes), root: text }),
       backup: {
-        save: (anchor, saving) => unsealed(anchor, saving, 'the anchor of the access keys', 'restore an earlier backup'),
-        restore: resealed,
+        save: (anchor, saving) => unsealRecord(anchor, saving, 'the anchor of the access keys', 'restore an earlier backup'),
+        restore: resealRecord,
       },
     }),
   },
   open() {
-    const accessKey = new NamedTable<AccessKey>(({ name }) => name)
+    const accessKey = new NamedTable<AccessKeyRecord>(({ name }) => name)
     const keyAnchor = new SortedTable<KeyAnchor>()
     const revoked = new SortedTable<RevokedKey>()
     const revokedById = new Map<string, RevokedKey>()

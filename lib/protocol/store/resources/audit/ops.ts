@@ -3,7 +3,7 @@
 import { array, natural, object, optional, type Reader, string } from '../../../../base/wire/decode.js'
 import { type AuditFacts, auditLevel } from '../../../../model/tenants/audit.js'
 import { displayTime } from '../../display-time.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { auditKey } from './table.js'
 
@@ -29,7 +29,7 @@ export const auditOps = {
 }
 
 /** Writes past the draft, so the command must not be refused afterwards. */
-export function addToAudit({ tables, atMs, wallMs }: Draft, fields: AuditFacts): void {
+export function addToAudit({ tables, atMs, wallMs }: StoreDraft, fields: AuditFacts): void {
   const [id, displaced] = [tables.audit.newest + 1, tables.audit.displaced()]
   if (displaced !== undefined) tables.write({ kind: 'audit', key: displaced, record: undefined })
   // On Node 20, a spread with further keys gives each entry a hidden class of its own, which is larger than the entry.

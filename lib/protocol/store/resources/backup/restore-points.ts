@@ -3,15 +3,15 @@
 import { checksumOf, knownBackups } from '../../../../model/data/known-backups.js'
 import { type RestorePoint, restorePointsLevel } from '../../../../model/data/restore-point.js'
 import { levelOf } from '../../../../model/level.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { copiesOf, nodeOfCopy } from '../transfer/queries.js'
 
-export function recordsRestorePoints(view: View): boolean {
+export function recordsRestorePoints(view: StoreView): boolean {
   return levelOf(view.cluster) >= restorePointsLevel
 }
 
 /** Newest first. */
-export function restorePointsOf(view: View, binding: string): readonly RestorePoint[] {
+export function restorePointsOf(view: StoreView, binding: string): readonly RestorePoint[] {
   const snapshots = copiesOf(view, binding).map(
     (copy): RestorePoint => ({
       kind: 'snapshot',
@@ -26,12 +26,12 @@ export function restorePointsOf(view: View, binding: string): readonly RestorePo
 }
 
 /** The first backup in that list, without the cost of building it. */
-export function newestBackupOf(view: View, binding: string): RestorePoint | undefined {
+export function newestBackupOf(view: StoreView, binding: string): RestorePoint | undefined {
   const [newest] = backupsOf(view, binding)
   return newest
 }
 
-function* backupsOf(view: View, binding: string): Generator<RestorePoint> {
+function* backupsOf(view: StoreView, binding: string): Generator<RestorePoint> {
   const checksum = checksumOf({ binding })
   for (const { run, atMs, saved, pausesMs } of knownBackups(view.backupHistory())) {
     const at = saved.indexOf(checksum)

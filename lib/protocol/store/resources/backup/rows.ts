@@ -2,7 +2,7 @@
 
 import { array, boolean, bytes, natural, number, object, optional, string } from '../../../../base/wire/decode.js'
 import { type BackupHistory, type ScheduleRecord, scheduleId } from '../../../../model/data/off-site.js'
-import { resealed, unsealed } from '../../backup-rule.js'
+import { resealRecord, unsealRecord } from '../../backup-rule.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { plain } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
@@ -45,9 +45,10 @@ export const backups = defineResource({
       key: string,
       form: plain<ScheduleRecord>(object({ id: string, ...scheduleFields, isPaused: boolean })),
       backup: {
-        save: (schedule, saving) => unsealed(schedule, saving, 'the backup schedule', 'set it again (skein backups schedule)'),
+        save: (schedule, saving) =>
+          unsealRecord(schedule, saving, 'the backup schedule', 'set it again (skein backups schedule)'),
         // The new cluster may be a rehearsal beside the old one.
-        restore: (schedule, restoring) => ({ ...resealed(schedule, restoring), isPaused: true }),
+        restore: (schedule, restoring) => ({ ...resealRecord(schedule, restoring), isPaused: true }),
       },
     }),
     backupHistory: kindOfRow({

@@ -4,9 +4,9 @@ import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, bytes, natural, optional, string } from '../../../../base/wire/decode.js'
 import { blobReservedMs, blobsMax, type StoredBlob, shortDigest } from '../../../../model/data/blob.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
-import { reclaims } from '../namespace/history.js'
+import { canReclaimHistory } from '../namespace/history.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { fitsQuota, rejectOverQuota } from '../namespace/quotas.js'
 import { neededBlobs, pausedSinceRestore, withLayers } from './queries.js'
@@ -64,7 +64,7 @@ export const blobOps = {
     const needed = neededBlobs(tables)
     const reserved = [...tables.blobs()].filter(({ reservedUntilMs }) => reservedUntilMs > atMs)
     const retained = new Set(reserved.flatMap(({ digest, namespace }) => withLayers(tables, [digest], namespace)))
-    const paused = reclaims(tables) ? pausedSinceRestore(tables) : undefined
+    const paused = canReclaimHistory(tables) ? pausedSinceRestore(tables) : undefined
     for (const blob of tables.blobs())
       if (!needed.has(blob) && !retained.has(blob) && !paused?.has(blob.namespace))
         draft.write({ kind: 'blob', key: blobKey(blob.namespace, blob.digest), record: undefined })
@@ -102,7 +102,7 @@ export const blobOps = {
 }
 
 /** Call this from each operation that makes blobs needed. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-export function useBlobs(draft: Draft, digests: readonly string[], namespace: string | undefined): void {
+export function useBlobs(draft: StoreDraft, digests: readonly string[], namespace: string | undefined): void {
   for (const digest of digests) storedBlob(draft, digest, namespace)
   const reservedUntilMs = draft.atMs + usedReservedMs
   for (const blob of withLayers(draft.tables, digests, namespace))
@@ -110,7 +110,7 @@ export function useBlobs(draft: Draft, digests: readonly string[], namespace: st
 }
 
 /** A later namespace of the same name must inherit nothing. */
-export function forgetBlobsIn(draft: Draft, namespace: string): void {
+export function forgetBlobsIn(draft: StoreDraft, namespace: string): void {
   for (const { digest } of draft.tables.blobsIn(namespace))
     draft.write({ kind: 'blob', key: blobKey(namespace, digest), record: undefined })
   for (const { name } of draft.tables.imageTagsIn(namespace))
@@ -123,14 +123,14 @@ export function missingBlob(digest: string): SkeinError<'ERR_SKEIN_NOT_FOUND'> {
   return new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'blob', ref: digest })
 }
 
-function storedBlob({ tables }: Draft, digest: string, namespace: string | undefined): StoredBlob {
+function storedBlob({ tables }: StoreDraft, digest: string, namespace: string | undefined): StoredBlob {
   const blob = tables.blob(digest, namespace)
   if (blob?.file === undefined) throw missingBlob(digest)
   return blob
 }
 
 /** Leaves out what is undefined, as a decoded row does. */
-function write(draft: Draft, blob: StoredBlob): void {
+function write(draft: StoreDraft, blob: StoredBlob): void {
   const record = Object.fromEntries(Object.entries(blob).filter(([, value]) => value !== undefined)) as unknown as StoredBlob
   draft.write({ kind: 'blob', key: blobKey(blob.namespace, blob.digest), record })
 }

@@ -2,7 +2,7 @@
 import { blobsOfTask, type StoredBlob, shortDigest } from '../../../../model/data/blob.js'
 import type { TaskTemplate } from '../../../../model/spec/service.js'
 import type { InNamespace } from '../../../../model/tenants/namespace.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { releasedSpecs } from '../release/queries.js'
 
 /** Something that keeps a blob. */
@@ -15,13 +15,13 @@ export interface BlobUse extends InNamespace {
 }
 
 /** The records of the digests, each followed by its layers if it is an image. */
-export function withLayers(view: View, digests: readonly string[], namespace: string | undefined): readonly StoredBlob[] {
+export function withLayers(view: StoreView, digests: readonly string[], namespace: string | undefined): readonly StoredBlob[] {
   const found = (digest: string) => view.blob(digest, namespace) ?? []
   return digests.flatMap(found).flatMap((blob) => [blob, ...(blob.image?.layers ?? []).flatMap(found)])
 }
 
 /** Every use by a pushed tag, or by a version that runs or can be rolled back to. */
-export function* blobUses(view: View): Generator<BlobUse> {
+export function* blobUses(view: StoreView): Generator<BlobUse> {
   if (view.blobCount() === 0) return
   function* ofTask(service: string, task: Pick<TaskTemplate, 'localImage'>, namespace: string | undefined): Generator<BlobUse> {
     for (const digest of blobsOfTask(task)) {
@@ -36,17 +36,17 @@ export function* blobUses(view: View): Generator<BlobUse> {
     if (!isBuilt) for (const blob of withLayers(view, [digest], namespace)) yield { blob, image: name }
 }
 
-export function neededBlobs(view: View): ReadonlySet<StoredBlob> {
+export function neededBlobs(view: StoreView): ReadonlySet<StoredBlob> {
   return new Set(Array.from(blobUses(view), ({ blob }) => blob))
 }
 
 /** What a restore did not bring back, and no node has shown since. */
-export function missingSinceRestore(view: View): readonly BlobUse[] {
+export function missingSinceRestore(view: StoreView): readonly BlobUse[] {
   return [...blobUses(view)].filter(({ blob }) => blob.isRestored)
 }
 
 /** The namespaces in which nothing is collected, because they miss a blob since a restore. Undefined stands for `default`. */
-export function pausedSinceRestore(view: View): ReadonlySet<string | undefined> {
+export function pausedSinceRestore(view: StoreView): ReadonlySet<string | undefined> {
   return new Set(missingSinceRestore(view).map(({ blob }) => blob.namespace))
 }
 

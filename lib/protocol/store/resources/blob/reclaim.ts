@@ -2,8 +2,8 @@
 
 import { blobReservedMs, type StoredBlob } from '../../../../model/data/blob.js'
 import { namespaceOf } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
-import { dropHistoryOf, lastUsesIn, reclaims, stillUsed } from '../namespace/history.js'
+import type { StoreDraft } from '../../draft.js'
+import { canReclaimHistory, dropHistoryOf, lastUsesIn, stillUsed } from '../namespace/history.js'
 import { withLayers } from './queries.js'
 import { blobKey } from './rows.js'
 
@@ -22,17 +22,17 @@ type Groups = readonly (readonly StoredBlob[])[]
 const droppers = { blobs: dropBlobs, names: dropNames }
 
 /** Drops the namespace's history, the oldest first, until there is room. A rejection of the command brings all of it back. */
-export function reclaimOwn(draft: Draft, sort: Sort, namespace: string | undefined, hasCapacity: () => boolean): void {
-  if (namespace === undefined || !reclaims(draft.tables)) return
+export function reclaimOwn(draft: StoreDraft, sort: Sort, namespace: string | undefined, hasCapacity: () => boolean): void {
+  if (namespace === undefined || !canReclaimHistory(draft.tables)) return
   for (const reservedMs of [blobReservedMs, abandonedMs])
     if (!hasCapacity()) droppers[sort](draft, namespace, dispensableIn(draft, namespace, reservedMs), hasCapacity)
 }
 
 /** Makes room for one more at a limit of the whole cluster. The namespace with the most history gives way first. */
-export function reclaimShared(draft: Draft, sort: Sort, limit: number): void {
+export function reclaimShared(draft: StoreDraft, sort: Sort, limit: number): void {
   const { tables } = draft
   const count = (): number => (sort === 'blobs' ? tables.blobCount() : tables.imageTagCount())
-  if (!reclaims(tables) || count() < limit) return
+  if (!canReclaimHistory(tables) || count() < limit) return
   const histories = Array.from(new Set(Array.from(tables.blobs(), namespaceOf)), (namespace) => {
     const groups = dispensableIn(draft, namespace, blobReservedMs)
     return { namespace, groups, size: (sort === 'blobs' ? groups.flat() : namesOf(draft, namespace, groups)).length }
@@ -42,7 +42,7 @@ export function reclaimShared(draft: Draft, sort: Sort, limit: number): void {
 }
 
 /** Blobs with the same last use go together, so no image outlives one of its layers. Oldest first. */
-function dispensableIn({ tables, atMs }: Draft, namespace: string, reservedMs: number): Groups {
+function dispensableIn({ tables, atMs }: StoreDraft, namespace: string, reservedMs: number): Groups {
   const [uses, blobs] = [lastUsesIn(tables, namespace), [...tables.blobsIn(namespace)]]
   // A reservation from before the last use belongs to a deploy that has ended.
   const reserved = blobs.filter(({ digest, reservedUntilMs }) => {
@@ -67,7 +67,7 @@ function dispensableIn({ tables, atMs }: Draft, namespace: string, reservedMs: n
   return [...groups].sort(([a], [b]) => a - b).map(([, group]) => group)
 }
 
-function dropBlobs(draft: Draft, namespace: string, groups: Groups, hasCapacity: () => boolean): void {
+function dropBlobs(draft: StoreDraft, namespace: string, groups: Groups, hasCapacity: () => boolean): void {
   for (const group of groups) {
     if (hasCapacity()) return
     const digests = new Set(group.map(({ digest }) => digest))
@@ -77,7 +77,7 @@ function dropBlobs(draft: Draft, namespace: string, groups: Groups, hasCapacity:
   }
 }
 
-function dropNames(draft: Draft, namespace: string, groups: Groups, hasCapacity: () => boolean): void {
+function dropNames(draft: StoreDraft, namespace: string, groups: Groups, hasCapacity: () => boolean): void {
   for (const name of namesOf(draft, namespace, groups)) {
     if (hasCapacity()) return
     draft.write({ kind: 'imageTag', key: blobKey(namespace, name), record: undefined })
@@ -85,7 +85,7 @@ function dropNames(draft: Draft, namespace: string, groups: Groups, hasCapacity:
 }
 
 /** In the order of the groups. */
-function namesOf({ tables }: Draft, namespace: string, groups: Groups): readonly string[] {
+function namesOf({ tables }: StoreDraft, namespace: string, groups: Groups): readonly string[] {
   const names = new Map(groups.flat().map(({ digest }) => [digest, [] as string[]]))
   for (const { name, digest } of tables.imageTagsIn(namespace)) names.get(digest)?.push(name)
   return [...names.values()].flat()

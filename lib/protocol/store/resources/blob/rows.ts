@@ -3,7 +3,7 @@
 import { boolean, bytes, number, string } from '../../../../base/wire/decode.js'
 import type { ImageTag, StoredBlob } from '../../../../model/data/blob.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
-import { resealed, unchanged, unsealed } from '../../backup-rule.js'
+import { resealRecord, unchanged, unsealRecord } from '../../backup-rule.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { count, openFields, plain, text, texts } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
@@ -27,8 +27,8 @@ export const blobs = defineResource({
       }),
       backup: {
         save: ({ uploadAt: _, ...blob }, saving) =>
-          blob.file === undefined ? undefined : unsealed(blob, saving, `the key of blob ${blob.digest}`, 'deploy it again'),
-        restore: (blob, restoring) => resealed({ ...blob, holders: [], reservedUntilMs: 0, isRestored: true }, restoring),
+          blob.file === undefined ? undefined : unsealRecord(blob, saving, `the key of blob ${blob.digest}`, 'deploy it again'),
+        restore: (blob, restoring) => resealRecord({ ...blob, holders: [], reservedUntilMs: 0, isRestored: true }, restoring),
       },
     }),
     imageTag: kindOfRow({

@@ -5,21 +5,21 @@ import { isWithin } from '../../../../model/data/transfer.js'
 import { describeData, keyOf, sourceOf, type VolumeBinding } from '../../../../model/data/volume.js'
 import { isOneOff, preDeployLabels } from '../../../../model/spec/one-off.js'
 import type { Service } from '../../../../model/spec/service.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { stopOf } from '../service/stopped.js'
 import { dataOfTask, type SlotRef } from '../volume/queries.js'
 
-export function isRehearsal(view: View): boolean {
+export function isRehearsal(view: StoreView): boolean {
   return view.cluster?.rebuild?.started !== undefined
 }
 
 /** True if the service is meant to have no tasks for now: it is stopped, or a rehearsal has not started it. */
-export function isPaused(view: View, service: Service): boolean {
+export function isPaused(view: StoreView, service: Service): boolean {
   return stopOf(view, service) !== undefined || isPausedForRehearsal(view, service)
 }
 
 /** A rehearsal runs only the services that an operator has started, and the operator's one-off jobs. */
-function isPausedForRehearsal(view: View, { id, spec }: Service): boolean {
+function isPausedForRehearsal(view: StoreView, { id, spec }: Service): boolean {
   const started = view.cluster?.rebuild?.started
   if (started === undefined) return false
   const parent = spec.labels?.[preDeployLabels.service]
@@ -27,16 +27,16 @@ function isPausedForRehearsal(view: View, { id, spec }: Service): boolean {
 }
 
 /** The scheduler asks for each pending task, also years after the rebuild. */
-const known = new WeakMap<View, { readonly version: number; readonly lost: readonly VolumeBinding[] }>()
+const known = new WeakMap<StoreView, { readonly version: number; readonly lost: readonly VolumeBinding[] }>()
 
-export function lostBindings(view: View): readonly VolumeBinding[] {
+export function lostBindings(view: StoreView): readonly VolumeBinding[] {
   const { version } = view
   if (known.get(view)?.version !== version) known.set(view, { version, lost: [...view.volumes()].filter(isLost) })
   return known.get(view)?.lost ?? []
 }
 
 /** Why the task gets no node. Undefined if the rebuild does not hold it back. */
-export function rebuildHold(view: View, task: SlotRef): string | undefined {
+export function rebuildHold(view: StoreView, task: SlotRef): string | undefined {
   const service = view.cluster?.rebuild && view.service(task.service)
   if (service === undefined) return undefined
   if (isPausedForRehearsal(view, service))
@@ -46,7 +46,7 @@ export function rebuildHold(view: View, task: SlotRef): string | undefined {
 }
 
 /** A mount without a binding, such as a global service's, would show an empty directory or take the name of the volume. */
-function lostDataOf(view: View, task: SlotRef): VolumeBinding | undefined {
+function lostDataOf(view: StoreView, task: SlotRef): VolumeBinding | undefined {
   const data = dataOfTask(view, task)
   const own = lostBindings(view).find(({ name }) =>
     data.some((each) => (view.volume(each.name) ? each.name === name : keyOf(each.name) === keyOf(name))),

@@ -1,7 +1,7 @@
 /** The cluster's own record: its trust roots, settings and level. */
 
 import { bytes, number, oneOf, string } from '../../../../base/wire/decode.js'
-import type { Cluster, FormerNode } from '../../../../model/cluster.js'
+import type { ClusterRecord, FormerNode } from '../../../../model/cluster.js'
 import { levelOf } from '../../../../model/level.js'
 import type { Access, Root } from '../../../../model/nodes/access.js'
 import type { ClusterKey, Keyring } from '../../../../model/nodes/keyring.js'
@@ -26,11 +26,11 @@ const accessForm = fields<Access>({
   ),
 })
 
-const clusterForm = openFields<Cluster>({
+const clusterForm = openFields<ClusterRecord>({
   id: text,
   createdAtMs: count,
   access: accessForm,
-  settings: fields<Cluster['settings']>({
+  settings: fields<ClusterRecord['settings']>({
     heartbeatMs: count,
     graceFactor: plain(number),
     pauseToleranceMs: count,
@@ -57,7 +57,7 @@ export const cluster = defineResource({
     }),
   },
   open() {
-    let record: Cluster | undefined
+    let record: ClusterRecord | undefined
     return {
       tables: {
         cluster: {
@@ -87,7 +87,7 @@ function settingsOf({
   cacheBytes,
   routedPool,
   expect,
-}: Cluster): Cluster {
+}: ClusterRecord): ClusterRecord {
   const empty = new Uint8Array()
   const access = { roots: [], tokens: { manager: empty, worker: empty }, revoked: [], keyring: undefined }
   const lists = { removedNodes: [], removedRaftIds: [], demotedNodes: [], formerNodes: [] }
@@ -106,7 +106,7 @@ function settingsOf({
   }
 }
 
-function describeCluster(was: Cluster | undefined, now: Cluster | undefined, emit: EmitEvent): void {
+function describeCluster(was: ClusterRecord | undefined, now: ClusterRecord | undefined, emit: EmitEvent): void {
   if (now === undefined) return
   if (was === undefined) emit('cluster', 'created', now.id)
   else if (levelOf(was) !== levelOf(now)) emit('cluster', 'updated', now.id, `level ${levelOf(now)}`)

@@ -5,7 +5,7 @@ import { unchanged } from '../../backup-rule.js'
 import { count, openFields } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
 
-export interface Counters {
+export interface StoreCounters {
   /** Handle of the next task; never reused. */
   readonly nextHandle: number
   /** The number of outcomes recorded so far. The next outcome goes to ring position `requests mod requestsRetained`. */
@@ -14,10 +14,10 @@ export interface Counters {
   readonly fenceBase?: number
 }
 
-const first: Counters = Object.freeze({ nextHandle: 1, requests: 0 })
+const first: StoreCounters = Object.freeze({ nextHandle: 1, requests: 0 })
 
 /** Runs for every command. Not a spread, which is several times slower on a frozen object. */
-export function withRequest({ nextHandle, requests: before, fenceBase }: Counters): Counters {
+export function withRequest({ nextHandle, requests: before, fenceBase }: StoreCounters): StoreCounters {
   const requests = before + 1
   return fenceBase === undefined ? { nextHandle, requests } : { nextHandle, requests, fenceBase }
 }
@@ -27,7 +27,7 @@ export const counters = defineResource({
     counters: kindOfRow({
       code: 0,
       key: string,
-      form: openFields<Counters>({ nextHandle: count, requests: count }),
+      form: openFields<StoreCounters>({ nextHandle: count, requests: count }),
       backup: { save: (record) => (record.fenceBase === undefined ? undefined : { ...record, ...first }), restore: unchanged },
       isFlat: true,
     }),

@@ -4,7 +4,7 @@ import { isWithin } from '../../../../model/data/transfer.js'
 import { isPath, sourceOf } from '../../../../model/data/volume.js'
 import { levelOf } from '../../../../model/level.js'
 import { type DataSize, disksLevel } from '../../../../model/nodes/disk.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { namespaceOfData, volumeOwnerOf } from '../volume/queries.js'
 
 export interface NodeSizes {
@@ -12,17 +12,17 @@ export interface NodeSizes {
   readonly sizes: readonly DataSize[]
 }
 
-export function knowsDisks(view: View): boolean {
+export function knowsDisks(view: StoreView): boolean {
   return levelOf(view.cluster) >= disksLevel
 }
 
 /** The ids of this cluster, and of those from whose backups it stems. */
-export function lineageOf({ cluster }: View): readonly string[] {
+export function lineageOf({ cluster }: StoreView): readonly string[] {
   return cluster === undefined ? [] : [cluster.id, ...(cluster.restoredFrom ?? [])]
 }
 
 /** The size of each binding, and of each unbound volume on all nodes together. */
-export function sizesByName(view: View): ReadonlyMap<string, number> {
+export function sizesByName(view: StoreView): ReadonlyMap<string, number> {
   const all = new Map<string, number>()
   for (const { node, sizes } of view.disks())
     for (const { name, sizeBytes } of sizes) if (counts(view, node, name)) all.set(name, (all.get(name) ?? 0) + sizeBytes)
@@ -30,7 +30,7 @@ export function sizesByName(view: View): ReadonlyMap<string, number> {
 }
 
 /** Data that several bindings share counts once. */
-export function volumeBytesIn(view: View, namespace: string, disks: Iterable<NodeSizes> = view.disks()): number {
+export function volumeBytesIn(view: StoreView, namespace: string, disks: Iterable<NodeSizes> = view.disks()): number {
   let total = 0
   for (const { node, sizes } of disks) {
     const own = sizes.filter(({ name }) => namespaceOfData(view, name) === namespace && counts(view, node, name))
@@ -43,7 +43,7 @@ export function volumeBytesIn(view: View, namespace: string, disks: Iterable<Nod
 }
 
 /** Leaves out what a move has left behind, and unbound data on a lost node, which nobody can delete. */
-function counts(view: View, node: string, name: string): boolean {
+function counts(view: StoreView, node: string, name: string): boolean {
   const owner = volumeOwnerOf(view, name)
   return owner === undefined ? (view.node(node)?.state ?? 'down') !== 'down' : owner.node === node
 }

@@ -1,7 +1,7 @@
 /** The measured sizes and the held writers of each node, by its id. */
 
 import { array, natural, number, object, oneOf, string } from '../../../../base/wire/decode.js'
-import type { Disk } from '../../../../model/nodes/disk.js'
+import type { DiskRecord } from '../../../../model/nodes/disk.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { fields, plain, text } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
@@ -13,16 +13,19 @@ export const disks = defineResource({
     disk: kindOfRow({
       code: 38,
       key: string,
-      form: fields<Disk>({
+      form: fields<DiskRecord>({
         node: text,
-        sizes: plain<Disk['sizes']>(array(object({ name: string, sizeBytes: natural, atMs: number }))),
-        holds: plain<Disk['holds']>(writeHolds),
+        sizes: plain<DiskRecord['sizes']>(array(object({ name: string, sizeBytes: natural, atMs: number }))),
+        holds: plain<DiskRecord['holds']>(writeHolds),
       }),
       backup: 'dropped',
     }),
   },
   open() {
-    const disk = new SortedTable<Disk>()
-    return { tables: { disk }, view: { disk: (node: string) => disk.get(node), disks: (): Iterable<Disk> => disk.values() } }
+    const disk = new SortedTable<DiskRecord>()
+    return {
+      tables: { disk },
+      view: { disk: (node: string) => disk.get(node), disks: (): Iterable<DiskRecord> => disk.values() },
+    }
   },
 })

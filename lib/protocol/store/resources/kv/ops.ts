@@ -4,7 +4,7 @@ import { SkeinError } from '../../../../base/errors.js'
 import { bytes, integer, natural, optional, type Reader, string } from '../../../../base/wire/decode.js'
 import type { KeyValue } from '../../../../model/apps/kv.js'
 import type { InNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { type FieldsOf, operation } from '../../operation.js'
 import { leaseOf } from '../lease/ops.js'
 import { checkTenantCapacity } from '../namespace/capacity.js'
@@ -85,7 +85,7 @@ export const kvOps = {
   }),
 }
 
-function putKey(draft: Draft, op: FieldsOf<typeof put> & InNamespace): void {
+function putKey(draft: StoreDraft, op: FieldsOf<typeof put> & InNamespace): void {
   const [{ key, value, ifVersion, namespace }, { tables, version }] = [op, draft]
   rejectOver('key', Buffer.byteLength(key), keyBytesMax)
   rejectOver('value', value.byteLength, valueBytesMax)
@@ -102,7 +102,7 @@ function putKey(draft: Draft, op: FieldsOf<typeof put> & InNamespace): void {
   draft.write(keyRow(op, namespace === undefined ? { key, value, version } : { namespace, key, value, version }))
 }
 
-function limitKey(draft: Draft, { key, ttlMs, lease, namespace }: FieldsOf<typeof lifetime> & InNamespace): void {
+function limitKey(draft: StoreDraft, { key, ttlMs, lease, namespace }: FieldsOf<typeof lifetime> & InNamespace): void {
   const was = draft.tables.key(key, namespace)
   if (was === undefined) return
   if (lease !== undefined) checkLease(draft, was, lease)
@@ -110,7 +110,7 @@ function limitKey(draft: Draft, { key, ttlMs, lease, namespace }: FieldsOf<typeo
   draft.write(keyRow(was, { ...was, ...expiry, ...(lease !== undefined && { lease }) }))
 }
 
-function checkLease(draft: Draft, { key, namespace }: KeyValue, lease: string): void {
+function checkLease(draft: StoreDraft, { key, namespace }: KeyValue, lease: string): void {
   leaseOf(draft, lease, namespace)
   const [size, limit] = [draft.tables.keyLifetimes.countOf(lease) + 1, ephemeralKeysMax]
   if (size <= limit) return
@@ -118,7 +118,7 @@ function checkLease(draft: Draft, { key, namespace }: KeyValue, lease: string): 
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'ephemeral keys', size, limit })
 }
 
-function isExpired({ expiresAtMs }: KeyValue, { atMs }: Draft): boolean {
+function isExpired({ expiresAtMs }: KeyValue, { atMs }: StoreDraft): boolean {
   return expiresAtMs !== undefined && expiresAtMs <= atMs
 }
 

@@ -3,24 +3,24 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { boolean, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import {
-  type Claim,
   claimKinds,
   handBackLevel,
   keyIn,
-  type Lease,
+  type LeaseClaim,
+  type LeaseRecord,
   leaseId,
   nameKey,
   ticketKey,
 } from '../../../../model/apps/lease.js'
 import { levelOf } from '../../../../model/level.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { fenceOf, raisedFenceBase } from '../../fences.js'
 import type { OpsOf } from '../../operation.js'
 import { keyRow } from '../kv/rows.js'
 import { checkTenantCapacity } from '../namespace/capacity.js'
 import { operationInNamespace } from '../namespace/operation.js'
-import { type Expiry, expiryOf, freeJobsOf, shortenReservation } from '../queue/lost-jobs.js'
+import { expiryOf, freeJobsOf, type JobLeaseExpiry, shortenReservation } from '../queue/lost-jobs.js'
 import { unfinishedWork } from './queries.js'
 import { closeSchedules, recordGrant, recordRelease, reserveDuty, type runOps } from './run-ops.js'
 
@@ -122,7 +122,7 @@ export const leaseOps = {
 }
 
 /** The lease of another namespace counts as ended. @throws {SkeinError} ERR_SKEIN_SESSION_INVALID */
-export function leaseOf(draft: Draft, id: string, namespace: string | undefined): Lease {
+export function leaseOf(draft: StoreDraft, id: string, namespace: string | undefined): LeaseRecord {
   const lease = draft.tables.leases.lease(id)
   if (lease === undefined || lease.namespace !== namespace) throw leaseEnded()
   return lease
@@ -132,7 +132,7 @@ export function leaseEnded(): SkeinError {
   return new SkeinError('ERR_SKEIN_SESSION_INVALID', 'the lease of this process has ended; try again', { node: '' })
 }
 
-function endLease(draft: Draft, ended: Lease, wallMs: number, expiry?: Expiry): void {
+function endLease(draft: StoreDraft, ended: LeaseRecord, wallMs: number, expiry?: JobLeaseExpiry): void {
   const { id: lease, stopping } = ended
   const claims = [...draft.tables.leases.claimsOfLease(lease)]
   draft.write({ kind: 'lease', key: lease, record: undefined })
@@ -146,7 +146,7 @@ function endLease(draft: Draft, ended: Lease, wallMs: number, expiry?: Expiry): 
 }
 
 /** The lost managers may have granted fences and started runs that are missing from the surviving log. */
-export function recoverLeases(draft: Draft): void {
+export function recoverLeases(draft: StoreDraft): void {
   const { counters, cluster } = draft.tables
   if (levelOf(cluster) < 3) return
   draft.write({
@@ -157,7 +157,7 @@ export function recoverLeases(draft: Draft): void {
   closeSchedules(draft)
 }
 
-function grantNext(draft: Draft, queue: string, wallMs: number): void {
+function grantNext(draft: StoreDraft, queue: string, wallMs: number): void {
   for (const claim of nextHolders(draft, queue)) {
     const granted = { ...claim, fence: fenceOf(draft), sinceMs: wallMs }
     draft.write({ kind: 'claim', key: ticketKey(claim), record: granted })
@@ -165,7 +165,7 @@ function grantNext(draft: Draft, queue: string, wallMs: number): void {
   }
 }
 
-function nextHolders({ tables: { leases } }: Draft, queue: string): readonly Claim[] {
+function nextHolders({ tables: { leases } }: StoreDraft, queue: string): readonly LeaseClaim[] {
   const [first] = leases.queue(queue)
   if (first === undefined) return []
   // One process may call `onLeader` several times, and all of that work runs together.
@@ -177,7 +177,7 @@ function nextHolders({ tables: { leases } }: Draft, queue: string): readonly Cla
 }
 
 function rejectWhenFull(
-  { tables }: Draft,
+  { tables }: StoreDraft,
   namespace: string | undefined,
   kind: keyof typeof rowsMax,
   requester: string,

@@ -2,13 +2,13 @@
 
 import { number, oneOf, string } from '../../../../base/wire/decode.js'
 import {
-  type Claim,
   claimKinds,
   type DutyRecord,
-  type Lease,
-  type Run,
+  type LeaseClaim,
+  type LeaseRecord,
   runOutcomes,
-  type Span,
+  type ScheduledRange,
+  type WorkRun,
 } from '../../../../model/apps/lease.js'
 import { count, fields, list, openFields, plain, text } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
@@ -16,11 +16,17 @@ import { LeaseTables, type LeaseView } from './tables.js'
 
 const kind = oneOf(...claimKinds)
 const time = plain(number)
-const run = openFields<Run>({ ticket: text, node: text, fence: count, startedMs: time, outcome: plain(oneOf(...runOutcomes)) })
-const span = fields<Span>({ fromMs: time, toMs: time })
+const run = openFields<WorkRun>({
+  ticket: text,
+  node: text,
+  fence: count,
+  startedMs: time,
+  outcome: plain(oneOf(...runOutcomes)),
+})
+const span = fields<ScheduledRange>({ fromMs: time, toMs: time })
 
-const leaseForm = openFields<Lease>({ id: text, node: text, epoch: count, address: text, ttlMs: count, fenceBase: count })
-const claimForm = openFields<Claim>({
+const leaseForm = openFields<LeaseRecord>({ id: text, node: text, epoch: count, address: text, ttlMs: count, fenceBase: count })
+const claimForm = openFields<LeaseClaim>({
   ticket: text,
   lease: text,
   name: text,

@@ -3,11 +3,19 @@
 import { assert } from '../../../../base/assert.js'
 import { SkeinError } from '../../../../base/errors.js'
 import { natural, number, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { type Claim, type DutyRecord, handBackLevel, keyIn, nameKey, type Run, ticketKey } from '../../../../model/apps/lease.js'
+import {
+  type DutyRecord,
+  handBackLevel,
+  keyIn,
+  type LeaseClaim,
+  nameKey,
+  ticketKey,
+  type WorkRun,
+} from '../../../../model/apps/lease.js'
 import { mayStart, withSpan } from '../../../../model/apps/schedule-history.js'
 import { levelOf } from '../../../../model/level.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { fenceOf } from '../../fences.js'
 import { checkTenantCapacity, tenantsMax } from '../namespace/capacity.js'
 import { operationInNamespace } from '../namespace/operation.js'
@@ -49,7 +57,7 @@ export const runOps = {
     (draft, { ticket, fence, error, wallMs, namespace }) => {
       const claim = draft.tables.leases.claim(keyIn(namespace, ticket))
       if (claim === undefined || claim.kind === 'lock') return
-      const result: Partial<Run> = error === undefined ? { outcome: 'ok' } : { outcome: 'failed', error }
+      const result: Partial<WorkRun> = error === undefined ? { outcome: 'ok' } : { outcome: 'failed', error }
       finish(draft, claim, (run) => run.fence === fence, { ...result, endedMs: wallMs })
     },
   ),
@@ -74,7 +82,7 @@ export const runOps = {
     (draft, { name, ticket, fence, wallMs, namespace }) => {
       const duty = draft.tables.leases.duty(keyIn(namespace, name))
       if (duty?.kind !== 'schedule') return
-      const isMeant = (run: Run): boolean =>
+      const isMeant = (run: WorkRun): boolean =>
         run.ticket === ticket && run.fence === fence && ['running', 'lost'].includes(run.outcome)
       write(draft, { ...duty, runs: duty.runs.map((run) => (isMeant(run) ? { ...run, outcome: 'ok', endedMs: wallMs } : run)) })
     },
@@ -82,7 +90,7 @@ export const runOps = {
 }
 
 /** Creates the duty's record if it is missing. At the limit, the unclaimed duty that ran longest ago makes room. */
-export function reserveDuty(draft: Draft, claim: Claim): void {
+export function reserveDuty(draft: StoreDraft, claim: LeaseClaim): void {
   const [{ leases }, { name, kind, sinceMs, namespace }] = [draft.tables, claim]
   const known = leases.duty(nameKey(claim))
   if (namespace !== undefined && leases.isIdle(nameKey(claim))) reclaimCapacityIn(draft, namespace, claim)
@@ -93,7 +101,7 @@ export function reserveDuty(draft: Draft, claim: Claim): void {
 }
 
 /** The grant starts a run, except for a schedule, whose holder starts each run separately. */
-export function recordGrant(draft: Draft, claim: Claim): void {
+export function recordGrant(draft: StoreDraft, claim: LeaseClaim): void {
   const [duty, { timetable, sinceMs }] = [dutyOf(draft, claim), claim]
   if (timetable === undefined) {
     write(draft, withRun(duty, newRun(draft, claim, sinceMs)))
@@ -103,7 +111,12 @@ export function recordGrant(draft: Draft, claim: Claim): void {
   write(draft, { ...duty, timetable, sinceMs: isSame ? Math.min(duty.sinceMs, sinceMs) : sinceMs })
 }
 
-export function recordRelease(draft: Draft, claim: Claim, how: 'lost' | 'interrupted' | 'stopped', endedMs: number): void {
+export function recordRelease(
+  draft: StoreDraft,
+  claim: LeaseClaim,
+  how: 'lost' | 'interrupted' | 'stopped',
+  endedMs: number,
+): void {
   if (claim.kind === 'lock' || claim.fence === undefined) return
   const isInterrupted = how === 'interrupted' && levelOf(draft.tables.cluster) >= handBackLevel
   finish(draft, claim, () => true, {
@@ -114,20 +127,20 @@ export function recordRelease(draft: Draft, claim: Claim, how: 'lost' | 'interru
 }
 
 /** Counts every time up to now as started. */
-export function closeSchedules(draft: Draft): void {
+export function closeSchedules(draft: StoreDraft): void {
   for (const duty of draft.tables.leases.duties()) {
     if (duty.kind === 'schedule') write(draft, { ...duty, started: withSpan(duty.started, { fromMs: 0, toMs: draft.wallMs }) })
   }
 }
 
-function reclaimCapacity(draft: Draft, requester: string): void {
+function reclaimCapacity(draft: StoreDraft, requester: string): void {
   if (forgetIdleDuty(draft, draft.tables.leases.dutiesIn(defaultNamespace))) return
   const message = `${requester}: the cluster has reached its limit of ${dutiesMax} singletons and schedules; combine some of them`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'duties', size: dutiesMax + 1, limit: dutiesMax })
 }
 
 /** The quota limits the claimed duties. History fills the rest of it, and makes room. */
-function reclaimCapacityIn(draft: Draft, namespace: string, claim: Claim): void {
+function reclaimCapacityIn(draft: StoreDraft, namespace: string, claim: LeaseClaim): void {
   const { tables } = draft
   const [isNew, growth] = [tables.leases.duty(nameKey(claim)) === undefined, { subject: `${claim.kind} ${claim.name}`, more: 1 }]
   const records = tables.leases.counts('duty')
@@ -141,33 +154,33 @@ function reclaimCapacityIn(draft: Draft, namespace: string, claim: Claim): void 
 }
 
 /** Deletes the unclaimed duty that ran longest ago. False if all are claimed. */
-function forgetIdleDuty(draft: Draft, duties: Iterable<DutyRecord>): boolean {
+function forgetIdleDuty(draft: StoreDraft, duties: Iterable<DutyRecord>): boolean {
   const lastMs = ({ runs, sinceMs }: DutyRecord): number => runs[0]?.startedMs ?? sinceMs
   const oldest = [...duties].sort((a, b) => lastMs(a) - lastMs(b)).find((duty) => draft.tables.leases.isIdle(nameKey(duty)))
   if (oldest !== undefined) draft.write({ kind: 'duty', key: nameKey(oldest), record: undefined })
   return oldest !== undefined
 }
 
-function finish(draft: Draft, claim: Claim, matches: (run: Run) => boolean, end: Partial<Run>): void {
+function finish(draft: StoreDraft, claim: LeaseClaim, matches: (run: WorkRun) => boolean, end: Partial<WorkRun>): void {
   const duty = dutyOf(draft, claim)
-  const isEnding = (run: Run): boolean => run.ticket === claim.ticket && run.outcome === 'running' && matches(run)
+  const isEnding = (run: WorkRun): boolean => run.ticket === claim.ticket && run.outcome === 'running' && matches(run)
   write(draft, { ...duty, runs: duty.runs.map((run) => (isEnding(run) ? { ...run, ...end } : run)) })
 }
 
-function newRun(draft: Draft, { ticket, node }: Claim, startedMs: number): Run {
+function newRun(draft: StoreDraft, { ticket, node }: LeaseClaim, startedMs: number): WorkRun {
   return { ticket, node, fence: fenceOf(draft), startedMs, outcome: 'running' }
 }
 
-function withRun(duty: DutyRecord, run: Run): DutyRecord {
+function withRun(duty: DutyRecord, run: WorkRun): DutyRecord {
   return { ...duty, runs: [run, ...duty.runs].slice(0, runsRetained) }
 }
 
-function dutyOf(draft: Draft, claim: Claim): DutyRecord {
+function dutyOf(draft: StoreDraft, claim: LeaseClaim): DutyRecord {
   const duty = draft.tables.leases.duty(nameKey(claim))
   assert(duty !== undefined, 'a claimed duty has a record')
   return duty
 }
 
-function write(draft: Draft, record: DutyRecord): void {
+function write(draft: StoreDraft, record: DutyRecord): void {
   draft.write({ kind: 'duty', key: nameKey(record), record })
 }

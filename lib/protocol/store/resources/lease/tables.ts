@@ -1,32 +1,32 @@
 /** The tables of leases, claims and duties, with their indexes. Pure. */
 
-import { type Claim, type DutyRecord, keyIn, type Lease, nameKey, ticketKey } from '../../../../model/apps/lease.js'
+import { type DutyRecord, keyIn, type LeaseClaim, type LeaseRecord, nameKey, ticketKey } from '../../../../model/apps/lease.js'
 import { defaultNamespace, type InNamespace } from '../../../../model/tenants/namespace.js'
 import { NamespaceCounter, type NamespaceCounts } from '../../collections/namespace-counter.js'
 import { SortedTable } from '../../collections/sorted-table.js'
-import type { Table } from '../../resource.js'
+import type { RowTable } from '../../resource.js'
 import { addTo } from '../task/task-counts.js'
 
 export type LeaseRow =
-  | { readonly kind: 'lease'; readonly key: string; readonly record: Lease | undefined }
+  | { readonly kind: 'lease'; readonly key: string; readonly record: LeaseRecord | undefined }
   /** Key: `ticketKey`. */
-  | { readonly kind: 'claim'; readonly key: string; readonly record: Claim | undefined }
+  | { readonly kind: 'claim'; readonly key: string; readonly record: LeaseClaim | undefined }
   /** Key: `nameKey`. */
   | { readonly kind: 'duty'; readonly key: string; readonly record: DutyRecord | undefined }
 
 export type LeaseView = Omit<LeaseTables, 'tables'>
 
 export class LeaseTables {
-  readonly #leases = new Map<string, Lease>()
-  readonly #leasesByNode = new SortedTable<Lease>()
-  readonly #tenantsLeases = new SortedTable<Lease>()
-  readonly #leasesByTask = new SortedTable<Lease>()
+  readonly #leases = new Map<string, LeaseRecord>()
+  readonly #leasesByNode = new SortedTable<LeaseRecord>()
+  readonly #tenantsLeases = new SortedTable<LeaseRecord>()
+  readonly #leasesByTask = new SortedTable<LeaseRecord>()
   /** The number of leases, by node and epoch. */
   readonly #epochs = new Map<string, Map<number, number>>()
   readonly #counts = { lease: new NamespaceCounter(), claim: new NamespaceCounter(), duty: new NamespaceCounter() }
-  readonly #claims = new Map<string, Claim>()
-  readonly #queues = new SortedTable<Claim>()
-  readonly #claimsByLease = new SortedTable<Claim>()
+  readonly #claims = new Map<string, LeaseClaim>()
+  readonly #queues = new SortedTable<LeaseClaim>()
+  readonly #claimsByLease = new SortedTable<LeaseClaim>()
   readonly #loads = new Map<string, number>()
   readonly #duties = new SortedTable<DutyRecord>()
   readonly #observers = new Set<(row: LeaseRow) => void>()
@@ -44,43 +44,43 @@ export class LeaseTables {
   counts(kind: LeaseRow['kind']): NamespaceCounts {
     return this.#counts[kind]
   }
-  lease(id: string): Lease | undefined {
+  lease(id: string): LeaseRecord | undefined {
     return this.#leases.get(id)
   }
-  all(): Iterable<Lease> {
+  all(): Iterable<LeaseRecord> {
     return this.#leasesByNode.values()
   }
   /** The leases of the node's earlier processes. A platform's peer has thousands of leases, which are seldom searched. */
-  ofNodeBefore(node: string, epoch: number): readonly Lease[] {
+  ofNodeBefore(node: string, epoch: number): readonly LeaseRecord[] {
     if (![...(this.#epochs.get(node)?.keys() ?? [])].some((each) => each < epoch)) return []
     return [...this.#leasesByNode.valuesWithPrefix(`${node}\0`)].filter((lease) => lease.epoch < epoch)
   }
-  ofTenant(namespace: string): Iterable<Lease> {
+  ofTenant(namespace: string): Iterable<LeaseRecord> {
     return this.#tenantsLeases.valuesWithPrefix(keyIn(namespace, ''))
   }
   /** The leases that name a task of this service. */
-  ofService(id: string): Iterable<Lease> {
+  ofService(id: string): Iterable<LeaseRecord> {
     return this.#leasesByTask.valuesWithPrefix(`${id}.`)
   }
-  claim(key: string): Claim | undefined {
+  claim(key: string): LeaseClaim | undefined {
     return this.#claims.get(key)
   }
   /** All queues, by name. */
-  claims(): Iterable<Claim> {
+  claims(): Iterable<LeaseClaim> {
     return this.#queues.values()
   }
-  claimsIn(namespace: string): Iterable<Claim> {
+  claimsIn(namespace: string): Iterable<LeaseClaim> {
     return valuesIn(this.#queues, namespace)
   }
   /** Holders first, then the waiting claims in order of asking. */
-  queue(key: string): Iterable<Claim> {
+  queue(key: string): Iterable<LeaseClaim> {
     return this.#queues.valuesWithPrefix(`${key}\0`)
   }
-  claimsOfLease(lease: string): Iterable<Claim> {
+  claimsOfLease(lease: string): Iterable<LeaseClaim> {
     return this.#claimsByLease.valuesWithPrefix(`${lease}\0`)
   }
   /** The number of claims that this claim's node holds, of the same kind and namespace. */
-  load(claim: Claim): number {
+  load(claim: LeaseClaim): number {
     return this.#loads.get(loadKey(claim)) ?? 0
   }
   duty(key: string): DutyRecord | undefined {
@@ -117,7 +117,7 @@ export class LeaseTables {
     kind: LeaseRow['kind'],
     items: { get(key: string): Item | undefined },
     write: (key: string, record: Item | undefined) => void,
-  ): Table<unknown, string, Item, LeaseRow> {
+  ): RowTable<unknown, string, Item, LeaseRow> {
     return {
       get: (key) => items.get(key),
       put: (key, record) => {
@@ -131,7 +131,7 @@ export class LeaseTables {
     }
   }
 
-  #writeLease(id: string, lease: Lease | undefined): void {
+  #writeLease(id: string, lease: LeaseRecord | undefined): void {
     const was = this.#leases.get(id)
     if (was !== undefined) this.#index(was, undefined)
     this.#leases.delete(id)
@@ -140,7 +140,7 @@ export class LeaseTables {
     this.#index(lease, lease)
   }
 
-  #index({ id, node, epoch, namespace, task }: Lease, entry: Lease | undefined): void {
+  #index({ id, node, epoch, namespace, task }: LeaseRecord, entry: LeaseRecord | undefined): void {
     this.#leasesByNode.put(`${node}\0${id}`, entry)
     if (namespace !== undefined) this.#tenantsLeases.put(keyIn(namespace, id), entry)
     if (task !== undefined) this.#leasesByTask.put(`${task}\0${id}`, entry)
@@ -150,7 +150,7 @@ export class LeaseTables {
     else this.#epochs.set(node, epochs)
   }
 
-  #writeClaim(ticket: string, claim: Claim | undefined): void {
+  #writeClaim(ticket: string, claim: LeaseClaim | undefined): void {
     const was = this.#claims.get(ticket)
     if (was !== undefined) {
       this.#claims.delete(ticket)
@@ -165,7 +165,7 @@ export class LeaseTables {
     this.#addLoad(claim, 1)
   }
 
-  #addLoad(claim: Claim, by: 1 | -1): void {
+  #addLoad(claim: LeaseClaim, by: 1 | -1): void {
     if (claim.fence !== undefined) addTo(this.#loads, loadKey(claim), by)
   }
 }
@@ -175,11 +175,11 @@ function valuesIn<Item>(table: SortedTable<Item>, namespace: string): Iterable<I
   return namespace === defaultNamespace ? table.valuesWithPrefix('', '\x02') : table.valuesWithPrefix(keyIn(namespace, ''))
 }
 
-function loadKey({ namespace, node, kind }: Claim): string {
+function loadKey({ namespace, node, kind }: LeaseClaim): string {
   return keyIn(namespace, `${node}\0${kind}`)
 }
 
 /** Names contain no control characters, so the separator is unambiguous. */
-function queueKey({ namespace, name, fence, version, ticket }: Claim): string {
+function queueKey({ namespace, name, fence, version, ticket }: LeaseClaim): string {
   return `${keyIn(namespace, name)}\0${fence === undefined ? 1 : 0}${String(version).padStart(16, '0')}${ticket}`
 }

@@ -6,19 +6,19 @@ import {
   type Checkpoint,
   checkpointBytesMax,
   commandExtraBytes,
-  type Machine,
+  type MachineRecord,
   machinesMax,
   plainName,
   tailBytesMax,
   tenantOf,
 } from '../../../../model/apps/machine.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
-import { type Need, type OpsOf, operation } from '../../operation.js'
-import type { View } from '../../view.js'
+import type { StoreDraft } from '../../draft.js'
+import { type LevelRequirement, type OpsOf, operation } from '../../operation.js'
+import type { StoreView } from '../../view.js'
 import { checkTenantCapacity } from '../namespace/capacity.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
-import { type Page, pageKey, pieceKey } from './tables.js'
+import { type CommandPage, pageKey, pieceKey } from './tables.js'
 
 /** Each append copies the last page's list, so longer pages slow appends. Shorter pages slow the switch to a checkpoint. */
 const pageCommandsMax = 32
@@ -144,7 +144,7 @@ export const machineOps = {
 }
 
 /** @param reason The error of the app's last snapshot, which only the leader knows. Without one, a checkpoint is on its way. */
-export function fullTailRejection({ name, tailBytes }: Machine, data: Uint8Array, reason?: string): SkeinError | undefined {
+export function fullTailRejection({ name, tailBytes }: MachineRecord, data: Uint8Array, reason?: string): SkeinError | undefined {
   const size = tailBytes + data.length + commandExtraBytes
   if (size <= tailBytesMax) return undefined
   const full = `the commands since the last checkpoint fill ${tailBytesMax} bytes`
@@ -157,7 +157,7 @@ export function fullTailRejection({ name, tailBytes }: Machine, data: Uint8Array
 }
 
 /** Checkpoints are never refused, because only they can shrink a tail or change a version. */
-export function checkCapacityForCommand(view: View, name: string, data: Uint8Array): void {
+export function checkCapacityForCommand(view: StoreView, name: string, data: Uint8Array): void {
   const namespace = tenantOf(name)
   if (namespace === undefined) return
   const growth = { subject: `machine ${plainName(name)}`, more: data.length + commandExtraBytes }
@@ -168,25 +168,25 @@ function versioned(version: number | undefined): { readonly version?: number } {
   return version === undefined || version === 0 ? {} : { version }
 }
 
-function machineOf({ tables }: Draft, name: string): Machine {
+function machineOf({ tables }: StoreDraft, name: string): MachineRecord {
   const machine = tables.machines.get(name)
   if (machine !== undefined) return machine
   const message = `machine ${plainName(name)}: the cluster holds no state under this name; see machines.list`
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'machine', ref: plainName(name) })
 }
 
-function write(draft: Draft, record: Machine): void {
+function write(draft: StoreDraft, record: MachineRecord): void {
   draft.write({ kind: 'machine', key: record.name, record })
 }
 
-function dropPieces(draft: Draft, name: string, checkpoint: Checkpoint | undefined): void {
+function dropPieces(draft: StoreDraft, name: string, checkpoint: Checkpoint | undefined): void {
   if (checkpoint === undefined) return
   for (let number = 0; number < checkpoint.pieces; number++)
     draft.write({ kind: 'piece', key: pieceKey(name, checkpoint.id, number), record: undefined })
 }
 
 /** Deletes the commands up to a log index, and returns the record with the rest of the tail. */
-function dropCommands(draft: Draft, machine: Machine, upToIndex: number): Machine {
+function dropCommands(draft: StoreDraft, machine: MachineRecord, upToIndex: number): MachineRecord {
   let { firstPage, tailCommands, tailBytes } = machine
   for (; firstPage < machine.endPage; firstPage++) {
     const page = draft.tables.machines.page(machine.name, firstPage)
@@ -199,7 +199,7 @@ function dropCommands(draft: Draft, machine: Machine, upToIndex: number): Machin
   return { ...machine, firstPage, tailCommands, tailBytes }
 }
 
-function bytesOf(page: Page): number {
+function bytesOf(page: CommandPage): number {
   return page.reduce((sum, { data }) => sum + data.length + commandExtraBytes, 0)
 }
 
@@ -210,7 +210,7 @@ function outOfStep(name: string, message: string): SkeinError<'ERR_SKEIN_PRECOND
   })
 }
 
-function needOfVersion({ name, version }: { readonly name: string; readonly version?: number }): Need | undefined {
+function needOfVersion({ name, version }: { readonly name: string; readonly version?: number }): LevelRequirement | undefined {
   return version === undefined
     ? needOfNamespace({ ...inNamespace(tenantOf(name)) })
     : { what: `codec.version of machine ${plainName(name)}`, level: 5 }

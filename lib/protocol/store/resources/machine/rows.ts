@@ -1,7 +1,7 @@
 /** The rows of an app's state machines: records, pieces of checkpoints and pages of commands. */
 
 import { bytes, string } from '../../../../base/wire/decode.js'
-import type { Checkpoint, Machine, MachineCommand } from '../../../../model/apps/machine.js'
+import type { Checkpoint, MachineCommand, MachineRecord } from '../../../../model/apps/machine.js'
 import { unchanged } from '../../backup-rule.js'
 import { count, list, maybe, openFields, plain, text } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
@@ -9,7 +9,7 @@ import { MachineTables, type MachineView } from './tables.js'
 
 const checkpoint = maybe(openFields<Checkpoint>({ id: text, index: count, pieces: count, sizeBytes: count }))
 
-const machineForm = openFields<Machine>({
+const machineForm = openFields<MachineRecord>({
   name: text,
   id: count,
   lastIndex: count,

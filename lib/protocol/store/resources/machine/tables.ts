@@ -1,19 +1,19 @@
 /** The tables of an app's state machines: records, pieces of checkpoints and pages of commands. Pure. */
-import { type Checkpoint, type Machine, type MachineCommand, storedBytes } from '../../../../model/apps/machine.js'
+import { type Checkpoint, type MachineCommand, type MachineRecord, storedBytes } from '../../../../model/apps/machine.js'
 import { NamedTable } from '../../collections/named-table.js'
 import { NamespaceCounter, type NamespaceCounts } from '../../collections/namespace-counter.js'
-import type { Table } from '../../resource.js'
+import type { RowTable } from '../../resource.js'
 
 /** Consecutive commands, never none. A checkpoint drops a long tail in few writes, because commands share rows. */
-export type Page = readonly MachineCommand[]
+export type CommandPage = readonly MachineCommand[]
 
 export type MachineRow =
   /** Key: the name. */
-  | { readonly kind: 'machine'; readonly key: string; readonly record: Machine | undefined }
+  | { readonly kind: 'machine'; readonly key: string; readonly record: MachineRecord | undefined }
   /** Key: `pieceKey`. */
   | { readonly kind: 'piece'; readonly key: string; readonly record: Uint8Array | undefined }
   /** Key: `pageKey`. */
-  | { readonly kind: 'page'; readonly key: string; readonly record: Page | undefined }
+  | { readonly kind: 'page'; readonly key: string; readonly record: CommandPage | undefined }
 
 export type MachineView = Omit<MachineTables, 'tables'>
 
@@ -26,18 +26,18 @@ export function pageKey(name: string, number: number): string {
 }
 
 export class MachineTables {
-  readonly #machines = new NamedTable<Machine>(({ name }) => name)
+  readonly #machines = new NamedTable<MachineRecord>(({ name }) => name)
   readonly #counts = new NamespaceCounter()
   readonly #sizes = new NamespaceCounter()
   readonly #observers = new Set<(name: string) => void>()
   readonly #pieces = new Map<string, Uint8Array>()
-  readonly #pages = new Map<string, Page>()
+  readonly #pages = new Map<string, CommandPage>()
 
   /** A snapshot lists pieces and pages behind their machine. */
   readonly tables = {
     machine: {
       get: (name: string) => this.#machines.get(name),
-      put: (name: string, machine: Machine | undefined) => this.#write(name, machine),
+      put: (name: string, machine: MachineRecord | undefined) => this.#write(name, machine),
       rows: () => [...this.rows()],
     },
     piece: unlisted(this.#pieces),
@@ -47,13 +47,13 @@ export class MachineTables {
   count(kind: MachineRow['kind']): number {
     return this.#tableOf(kind).size
   }
-  get(name: string): Machine | undefined {
+  get(name: string): MachineRecord | undefined {
     return this.#machines.get(name)
   }
-  all(): Iterable<Machine> {
+  all(): Iterable<MachineRecord> {
     return this.#machines.values()
   }
-  allIn(namespace: string): Iterable<Machine> {
+  allIn(namespace: string): Iterable<MachineRecord> {
     return this.#machines.valuesIn(namespace)
   }
   get counts(): NamespaceCounts {
@@ -68,7 +68,7 @@ export class MachineTables {
     this.#observers.add(observer)
     return () => this.#observers.delete(observer)
   }
-  page(name: string, number: number): Page {
+  page(name: string, number: number): CommandPage {
     return this.#pages.get(pageKey(name, number)) ?? []
   }
   pieces(name: string, { id, pieces }: Checkpoint): readonly Uint8Array[] {
@@ -76,7 +76,7 @@ export class MachineTables {
   }
 
   /** The commands of the tail after a log index, in order. Valid until the tables change. */
-  *commandsAfter({ name, firstPage, endPage }: Machine, index: number): Generator<MachineCommand> {
+  *commandsAfter({ name, firstPage, endPage }: MachineRecord, index: number): Generator<MachineCommand> {
     let [low, high] = [firstPage, endPage]
     while (low < high) {
       const middle = Math.floor((low + high) / 2)
@@ -98,7 +98,7 @@ export class MachineTables {
     }
   }
 
-  #write(name: string, machine: Machine | undefined): void {
+  #write(name: string, machine: MachineRecord | undefined): void {
     const was = this.#machines.get(name)
     const namespace = (machine ?? was)?.namespace
     this.#counts.add(namespace, Number(machine !== undefined) - Number(was !== undefined))
@@ -116,7 +116,7 @@ export class MachineTables {
   }
 }
 
-function unlisted<Item>(items: Map<string, Item>): Table<unknown, string, Item, never> {
+function unlisted<Item>(items: Map<string, Item>): RowTable<unknown, string, Item, never> {
   return {
     get: (key) => items.get(key),
     put: (key, item) => (item === undefined ? items.delete(key) : items.set(key, item)),

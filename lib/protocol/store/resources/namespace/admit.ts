@@ -2,15 +2,21 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/spec/service.js'
-import { isClaimed, type Overlap } from '../../../../model/stacks/release.js'
+import { isClaimed, type QuotaCredit } from '../../../../model/stacks/release.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
-import { closed, groupsOfSpec, rejectViolations, specViolations, ungranted } from '../../../../model/tenants/isolation.js'
+import {
+  closedSettingViolations,
+  grantViolations,
+  groupsOfSpec,
+  rejectViolations,
+  specViolations,
+} from '../../../../model/tenants/isolation.js'
 import type { Namespace } from '../../../../model/tenants/namespace.js'
 import { resourcesIn } from '../../../../model/tenants/task-defaults.js'
-import type { View } from '../../view.js'
-import { type Demand, demandIn, demandNames, demandOf, demandOfService, nothing } from './demand.js'
+import type { StoreView } from '../../view.js'
+import { demandIn, demandNames, demandOf, demandOfService, noDemand, type QuotaDemand } from './demand.js'
 import { rejectOthersGrants } from './grants.js'
-import { reclaims } from './history.js'
+import { canReclaimHistory } from './history.js'
 import { findNamespace } from './queries.js'
 import { amountText, inUnit, quotaOf, rejectOverQuota, surgeFactor } from './quotas.js'
 import { unboundVolumesIn, unboundVolumesOf } from './volume-count.js'
@@ -39,7 +45,7 @@ export interface ServiceWrite {
  * The part of apply, because the namespace or its use may have changed since the leader decided.
  * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_PORT_IN_USE
  */
-export function admitService(view: View, write: ServiceWrite): void {
+export function admitService(view: StoreView, write: ServiceWrite): void {
   const { id, spec, resolved, isRescue } = write
   const { namespace } = resolved.task
   if (namespace === undefined) {
@@ -49,8 +55,8 @@ export function admitService(view: View, write: ServiceWrite): void {
   const tenant = findNamespace(view, namespace)
   const subject = `service ${spec.name}`
   const guarded = (resolved.groups ?? []).map((group) => ({ path: 'task', group }))
-  rejectViolations(namespace, subject, [...closed(tenant, guarded), ...ungranted(tenant, resolved)])
-  if (!isRescue && reclaims(view)) rejectTooManyVolumes(view, namespace, [write])
+  rejectViolations(namespace, subject, [...closedSettingViolations(tenant, guarded), ...grantViolations(tenant, resolved)])
+  if (!isRescue && canReclaimHistory(view)) rejectTooManyVolumes(view, namespace, [write])
   const more = growthOf(view, tenant, id, spec, resolved)
   if (demandNames.every((name) => more[name] <= 0)) return
   if (!isRescue) rejectGrowth(view, tenant, write, more)
@@ -59,7 +65,7 @@ export function admitService(view: View, write: ServiceWrite): void {
 
 /** A volume that the writes give up makes no room, because its data stays. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA */
 export function rejectTooManyVolumes(
-  view: View,
+  view: StoreView,
   namespace: string,
   writes: readonly (Pick<ServiceWrite, 'id' | 'resolved'> & { readonly spec?: ServiceSpec })[],
 ): void {
@@ -76,12 +82,12 @@ export function rejectTooManyVolumes(
 
 /** What a spec adds to its namespace's use. @param id The service that it replaces, if there is one. */
 export function growthOf(
-  view: View,
+  view: StoreView,
   tenant: Namespace,
   id: string | undefined,
   spec: ServiceSpec,
   resolved: ResolvedServiceSpec,
-): Demand {
+): QuotaDemand {
   const was = id === undefined ? undefined : view.service(id)
   const before = was && demandOfService(view, tenant, was)
   const more = { ...demandOf(view, tenant, spec, resolved) }
@@ -90,10 +96,10 @@ export function growthOf(
 }
 
 /** A write of a deploy is evaluated by the deploy's end state. Any other write is judged by the true use. */
-function rejectGrowth(view: View, tenant: Namespace, write: ServiceWrite, more: Demand): void {
+function rejectGrowth(view: StoreView, tenant: Namespace, write: ServiceWrite, more: QuotaDemand): void {
   const used = demandIn(view, tenant.name)
   const overlap = overlapFor(view, tenant, write)
-  const freed = { ...nothing }
+  const freed = { ...noDemand }
   for (const { id, keeps } of overlap?.leaving ?? []) {
     const service = view.service(id)
     const current = service && demandOfService(view, tenant, service)
@@ -109,7 +115,7 @@ function rejectGrowth(view: View, tenant: Namespace, write: ServiceWrite, more: 
 }
 
 /** The overlap ends with the deploy's claim, so an abandoned deploy lets nothing more in. */
-function overlapFor(view: View, tenant: Namespace, { spec, atMs }: ServiceWrite): Overlap | undefined {
+function overlapFor(view: StoreView, tenant: Namespace, { spec, atMs }: ServiceWrite): QuotaCredit | undefined {
   const stack = spec.labels?.[stackLabel]
   if (stack === undefined || atMs === undefined) return undefined
   const newest = view.releasesOf({ stack, namespace: tenant.name }).at(-1)
@@ -117,7 +123,13 @@ function overlapFor(view: View, tenant: Namespace, { spec, atMs }: ServiceWrite)
 }
 
 /** Without this bound, a tenant could keep any amount by pausing rollouts from large versions to small versions, or by abandoning deploys. */
-export function rejectSurge(view: View, namespace: string, subject: string, current: Demand, growth: Demand): void {
+export function rejectSurge(
+  view: StoreView,
+  namespace: string,
+  subject: string,
+  current: QuotaDemand,
+  growth: QuotaDemand,
+): void {
   for (const quota of demandNames) {
     const [limit, used, more] = [quotaOf(view, namespace, quota), inUnit(quota, current[quota]), inUnit(quota, growth[quota])]
     if (limit === undefined || more <= 0 || inUnit(quota, current[quota] + growth[quota]) <= surgeFactor * limit) continue

@@ -3,8 +3,8 @@ import { SkeinError } from '../../../../base/errors.js'
 import { tenantsMachinesMax } from '../../../../model/apps/machine.js'
 import { jobsBytesMax, jobsMax } from '../../../../model/apps/queue.js'
 import type { NamespaceCounts } from '../../collections/namespace-counter.js'
-import type { View } from '../../view.js'
-import { amountText, type Growth, rejectOverQuota } from './quotas.js'
+import type { StoreView } from '../../view.js'
+import { amountText, type QuotaGrowth, rejectOverQuota } from './quotas.js'
 
 /** Every manager holds all of this in memory. `default` has limits of its own, so tenants can take nothing from it. */
 export const tenantsMax = {
@@ -23,11 +23,11 @@ export const tenantsMax = {
 
 /** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TOO_LARGE */
 export function checkTenantCapacity(
-  view: View,
+  view: StoreView,
   namespace: string,
   name: keyof typeof tenantsMax,
   counts: NamespaceCounts,
-  growth: Growth,
+  growth: QuotaGrowth,
 ): void {
   rejectOverQuota(view, namespace, name, growth)
   const limit = tenantsMax[name]

@@ -5,13 +5,13 @@ import { coversHost, coversPort, portRanges } from '../../../../model/tenants/gr
 import { groupsOfNetwork } from '../../../../model/tenants/isolation.js'
 import type { Namespace } from '../../../../model/tenants/namespace.js'
 import { isAllowed } from '../../../../model/tenants/tenant.js'
-import type { Draft } from '../../draft.js'
-import type { View } from '../../view.js'
+import type { StoreDraft } from '../../draft.js'
+import type { StoreView } from '../../view.js'
 import { versionsInUse } from './demand.js'
 import { portsOf, rejectTakenGrants } from './grants.js'
 import { amountText, quotaNames, usageOf } from './quotas.js'
 
-export function changeSettings(draft: Draft, next: Namespace): void {
+export function changeSettings(draft: StoreDraft, next: Namespace): void {
   const { tables } = draft
   const namespace = next.name
   rejectTakenGrants(tables, next)
@@ -38,7 +38,7 @@ export function changeSettings(draft: Draft, next: Namespace): void {
 }
 
 /** No service is stopped by a change of its namespace. So a group, host or port is taken back only when nothing uses it. */
-function rejectTakingBack(view: View, next: Namespace): void {
+function rejectTakingBack(view: StoreView, next: Namespace): void {
   const reject = (user: string, what: string): never => {
     const message = `namespace ${next.name}: ${user} still uses ${what}; change or remove that first, and let its rollout end`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace uses it', holder: user, reason: 'in-use' })

@@ -9,10 +9,10 @@ import { hasEnded, lastGood } from '../../../../model/tasks/rollout.js'
 import { updateOrderOf } from '../../../../model/tasks/update-order.js'
 import type { NamespaceSettings } from '../../../../model/tenants/namespace-settings.js'
 import { resourcesIn } from '../../../../model/tenants/task-defaults.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { sharesOf } from '../task/task-counts.js'
 
-export const nothing = {
+export const noDemand = {
   services: 0,
   tasks: 0,
   cpus: 0,
@@ -25,14 +25,14 @@ export const nothing = {
 }
 
 /** By quota. Processors are in billionths, so that sums are exact. */
-export type Demand = Readonly<typeof nothing>
+export type QuotaDemand = Readonly<typeof noDemand>
 
-export const demandNames = Object.keys(nothing) as readonly (keyof Demand)[]
+export const demandNames = Object.keys(noDemand) as readonly (keyof QuotaDemand)[]
 
 /** @param counted `unfinished`: a service counts with the largest of its `versionsInUse`. */
-export function demandIn(view: View, namespace: string, counted: 'desired' | 'unfinished' = 'desired'): Demand {
+export function demandIn(view: StoreView, namespace: string, counted: 'desired' | 'unfinished' = 'desired'): QuotaDemand {
   const settings = view.namespace(namespace) ?? {}
-  const sum = { ...nothing }
+  const sum = { ...noDemand }
   for (const service of view.servicesIn(namespace)) {
     const versions = counted === 'desired' ? [currentOf(view, service)] : versionsInUse(view, service)
     const demands = versions.map((resolved) => demandOf(view, settings, resolved.source ?? service.spec, resolved))
@@ -42,7 +42,7 @@ export function demandIn(view: View, namespace: string, counted: 'desired' | 'un
 }
 
 /** The current version. Until its rollout ends, also the versions that still run, and the version that a failure would restore. */
-export function versionsInUse(view: View, service: Service): readonly ResolvedServiceSpec[] {
+export function versionsInUse(view: StoreView, service: Service): readonly ResolvedServiceSpec[] {
   const { id, specVersion, rollout, kept } = service
   if (rollout === undefined || hasEnded(rollout)) return [currentOf(view, service)]
   const versions = new Set([specVersion, lastGood(kept)?.specVersion ?? specVersion])
@@ -50,17 +50,22 @@ export function versionsInUse(view: View, service: Service): readonly ResolvedSe
   return [...versions].sort((a, b) => b - a).flatMap((version) => view.spec(id, version) ?? [])
 }
 
-export function demandOfService(view: View, settings: NamespaceSettings, service: Service): Demand {
+export function demandOfService(view: StoreView, settings: NamespaceSettings, service: Service): QuotaDemand {
   return demandOf(view, settings, service.spec, currentOf(view, service))
 }
 
-function currentOf(view: View, { id, specVersion }: Service): ResolvedServiceSpec {
+function currentOf(view: StoreView, { id, specVersion }: Service): ResolvedServiceSpec {
   return view.spec(id, specVersion) as ResolvedServiceSpec
 }
 
-export function demandOf(view: View, settings: NamespaceSettings, spec: ServiceSpec, resolved: ResolvedServiceSpec): Demand {
+export function demandOf(
+  view: StoreView,
+  settings: NamespaceSettings,
+  spec: ServiceSpec,
+  resolved: ResolvedServiceSpec,
+): QuotaDemand {
   // The job of a pre-deploy command counts with its service, so that the leader can always create it.
-  if (preDeployLabels.service in resolved.labels) return nothing
+  if (preDeployLabels.service in resolved.labels) return noDemand
   // A sleeping service keeps the capacity for one replica, so that no quota refuses its waking.
   const replicas = Math.max(tasksAtOnce(view, resolved), spec.autoscale === undefined ? 0 : 1)
   const { canary } = spec.update ?? {}
@@ -85,7 +90,7 @@ export function demandOf(view: View, settings: NamespaceSettings, spec: ServiceS
 }
 
 /** A job counts until it is removed, because its schedule or a restart may run it again. */
-function tasksAtOnce(view: View, { mode, placement }: ResolvedServiceSpec): number {
+function tasksAtOnce(view: StoreView, { mode, placement }: ResolvedServiceSpec): number {
   if (!mode.isGlobal) return Math.min(mode.replicas, mode.job?.parallel ?? mode.replicas)
   let count = 0
   for (const node of view.nodes()) if (meetsConstraints(node, placement.constraints)) count++

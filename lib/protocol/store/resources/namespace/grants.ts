@@ -7,16 +7,16 @@ import { type PolicyViolation, portIndexes } from '../../../../model/tenants/iso
 import { defaultNamespace, type Namespace } from '../../../../model/tenants/namespace.js'
 import { claimsOfTask } from '../../../../model/traffic/port.js'
 import { ingressClaims } from '../../../../model/traffic/resolve-ports.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { versionsInUse } from './demand.js'
 
 /** The ports that were given to any namespace. */
-export function grantedPorts(view: Pick<View, 'namespaces'>): readonly PortRange[] {
+export function grantedPorts(view: Pick<StoreView, 'namespaces'>): readonly PortRange[] {
   return [...view.namespaces()].flatMap(({ ports }) => portRanges(ports))
 }
 
 /** For a service of `default`. Its viewers read this error, so it names no namespace. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
-export function rejectOthersGrants(view: View, spec: ResolvedServiceSpec): void {
+export function rejectOthersGrants(view: StoreView, spec: ResolvedServiceSpec): void {
   if (spec.ports === undefined) return
   for (const namespace of view.namespaces()) {
     const [address] = grantsUsedBy(namespace, spec)
@@ -28,7 +28,7 @@ export function rejectOthersGrants(view: View, spec: ResolvedServiceSpec): void 
 
 /** What `rejectOthersGrants` would refuse, with its location in the spec. Only a caller that sees all namespaces learns the holder. */
 export function grantViolations(
-  view: View,
+  view: StoreView,
   { spec, resolved }: { readonly spec: ServiceSpec; readonly resolved: ResolvedServiceSpec },
   { seesAll }: { readonly seesAll: boolean },
 ): readonly PolicyViolation[] {
@@ -48,7 +48,7 @@ export function grantViolations(
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE if another namespace has one of the hosts or ports, or `default` uses one */
-export function rejectTakenGrants(view: View, wanted: Namespace): void {
+export function rejectTakenGrants(view: StoreView, wanted: Namespace): void {
   const { name, hosts = [], ports = [] } = wanted
   if (hosts.length + ports.length === 0) return
   const taken = (address: string, holder: string) =>

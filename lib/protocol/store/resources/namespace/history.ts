@@ -10,8 +10,8 @@ import { isTerminal } from '../../../../model/tasks/task.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import { reclaimLevel } from '../../../../model/tenants/quota.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
-import type { Draft } from '../../draft.js'
-import type { View } from '../../view.js'
+import type { StoreDraft } from '../../draft.js'
+import type { StoreView } from '../../view.js'
 import { withLayers } from '../blob/queries.js'
 import { writeReleases } from '../release/capture.js'
 import { forgetSpecIfUnused } from '../service/forget-spec.js'
@@ -19,12 +19,12 @@ import { forgetSpecIfUnused } from '../service/forget-spec.js'
 /** In place of a time of last use: the object never gives way. */
 export const stillUsed = Number.POSITIVE_INFINITY
 
-export function reclaims(view: Pick<View, 'cluster'>): boolean {
+export function canReclaimHistory(view: Pick<StoreView, 'cluster'>): boolean {
   return levelOf(view.cluster) >= reclaimLevel
 }
 
 /** When the last release or version that needs a blob, secret or config was replaced. The keys are digests and ids. */
-export function lastUsesIn(view: View, namespace: string): ReadonlyMap<string, number> {
+export function lastUsesIn(view: StoreView, namespace: string): ReadonlyMap<string, number> {
   const uses = new Map<string, number>()
   const record = (keys: readonly string[], atMs: number): void => {
     for (const key of keys) uses.set(key, Math.max(uses.get(key) ?? 0, atMs))
@@ -45,7 +45,7 @@ export function lastUsesIn(view: View, namespace: string): ReadonlyMap<string, n
 }
 
 /** Drops the releases and versions that could not be restored without these objects. Call it before they are deleted. */
-export function dropHistoryOf(draft: Draft, namespace: string, keys: ReadonlySet<string>): void {
+export function dropHistoryOf(draft: StoreDraft, namespace: string, keys: ReadonlySet<string>): void {
   const { tables } = draft
   const isLost = (needs: readonly string[]): boolean => needs.some((key) => keys.has(key))
   for (const release of [...tables.releasesIn(namespace)].filter((each) => isLost(needsOfRelease(tables, each)))) {
@@ -72,12 +72,12 @@ function endOf(release: Release, all: readonly Release[]): number {
   return all[all.indexOf(release) + 1]?.startedAtMs ?? stillUsed
 }
 
-function needsOfRelease(view: View, release: Release): readonly string[] {
+function needsOfRelease(view: StoreView, release: Release): readonly string[] {
   const digests = specsStoredBy(release).flatMap(({ digest }) => blobsOfTask(view.releasedSpec(release, digest)?.task ?? {}))
   return [...withLayers(view, digests, release.namespace).map(({ digest }) => digest), ...release.uses.map(({ id }) => id)]
 }
 
-function needsOfVersion(view: View, service: string, specVersion: number): readonly string[] {
+function needsOfVersion(view: StoreView, service: string, specVersion: number): readonly string[] {
   const { task, routes } = view.spec(service, specVersion) ?? {}
   if (task === undefined) return []
   const ofRoutes = secretsOfRoutes(routes).flatMap((name) => view.secretByName(name, task.namespace) ?? [])

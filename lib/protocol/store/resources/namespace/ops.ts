@@ -9,8 +9,8 @@ import { defaultNamespace, namespacesMax } from '../../../../model/tenants/names
 import { blockMetadataLevel, type SettingsChange, withSettings } from '../../../../model/tenants/namespace-settings.js'
 import { defaultNetwork } from '../../../../model/traffic/network.js'
 import { labelChange, mergeLabels } from '../../labels.js'
-import { type Need, operation } from '../../operation.js'
-import type { View } from '../../view.js'
+import { type LevelRequirement, operation } from '../../operation.js'
+import type { StoreView } from '../../view.js'
 import { revokeKey } from '../access-key/ops.js'
 import { forgetBlobsIn } from '../blob/ops.js'
 import { forgetReleasesIn } from '../release/ops.js'
@@ -95,13 +95,13 @@ export const namespaceOps = {
   }),
 }
 
-function needOfSettings({ settings }: { readonly settings?: SettingsChange | undefined }): Need | undefined {
+function needOfSettings({ settings }: { readonly settings?: SettingsChange | undefined }): LevelRequirement | undefined {
   if (settings?.quota?.routedNetworks !== undefined) return { what: 'the quota routedNetworks', level: routedLevel }
   if (settings?.blockMetadata !== undefined) return { what: 'the setting blockMetadata', level: blockMetadataLevel }
   return settings?.quota?.volumeBytes === undefined ? undefined : { what: 'the quota volumeBytes', level: disksLevel }
 }
 
-function rejectContents(view: View, name: string): void {
+function rejectContents(view: StoreView, name: string): void {
   const contents = Object.entries(contentsOf(view, name)).filter(([, names]) => names.length > 0)
   if (contents.length === 0) return
   const lists = contents.map(([sort, names]) => {

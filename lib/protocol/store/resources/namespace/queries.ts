@@ -15,13 +15,13 @@ import {
 } from '../../../../model/tenants/namespace.js'
 import type { Scoped } from '../../../../model/tenants/scope.js'
 import { defaultNetwork } from '../../../../model/traffic/network.js'
-import type { Need } from '../../operation.js'
-import type { View } from '../../view.js'
+import type { LevelRequirement } from '../../operation.js'
+import type { StoreView } from '../../view.js'
 import { copiesInNamespace } from '../transfer/queries.js'
 import { namespaceOfData } from '../volume/queries.js'
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-export function findNamespace(view: Pick<View, 'namespace'>, name: string): Namespace {
+export function findNamespace(view: Pick<StoreView, 'namespace'>, name: string): Namespace {
   const found = view.namespace(name)
   if (found !== undefined) return found
   const message = `namespace ${name}: there is none; the cluster's admin creates it with skein namespace create ${name}`
@@ -29,33 +29,33 @@ export function findNamespace(view: Pick<View, 'namespace'>, name: string): Name
 }
 
 /** Every operation that creates something checks this, because the namespace may have been removed since the call began. */
-export function checkNamespace(view: Pick<View, 'namespace'>, namespace: string | undefined): void {
+export function checkNamespace(view: Pick<StoreView, 'namespace'>, namespace: string | undefined): void {
   if (namespace === undefined || namespace === defaultNamespace || !findNamespace(view, namespace).isPurging) return
   const message = `namespace ${namespace} is being removed, and takes nothing new`
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'namespace', ref: namespace })
 }
 
 /** What acts for the namespace in an engine. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-export function scopedIn(view: Pick<View, 'namespace'>, namespace: string | undefined): Scoped {
+export function scopedIn(view: Pick<StoreView, 'namespace'>, namespace: string | undefined): Scoped {
   return namespace === undefined || namespace === defaultNamespace
     ? {}
     : { namespace, namespaceId: findNamespace(view, namespace).id }
 }
 
 /** The names of the namespaces that a list covers: `default` first, then in order. */
-export function namespacesSeen(view: Pick<View, 'namespaces'>, { namespace, seesAll }: Visibility): readonly string[] {
+export function namespacesSeen(view: Pick<StoreView, 'namespaces'>, { namespace, seesAll }: Visibility): readonly string[] {
   return seesAll ? [defaultNamespace, ...Array.from(view.namespaces(), ({ name }) => name)] : [namespace]
 }
 
 /** For the `needs` of an operation with an optional `namespace`. */
-export function needOfNamespace({ namespace }: InNamespace): Need | undefined {
+export function needOfNamespace({ namespace }: InNamespace): LevelRequirement | undefined {
   return namespace === undefined ? undefined : { what: `namespace ${namespace}`, level: namespacesLevel }
 }
 
 export const stillStopping = 'removed services whose tasks still stop'
 
 /** The names of what keeps a namespace from being removed, by sort. Each resource that belongs to namespaces has a line. */
-export function contentsOf(view: View, namespace: string) {
+export function contentsOf(view: StoreView, namespace: string) {
   const names = (records: Iterable<{ readonly name: string }>) => Array.from(records, ({ name }) => name)
   return {
     services: Array.from(view.servicesIn(namespace), ({ spec }) => spec.name),
@@ -82,7 +82,7 @@ export function contentsOf(view: View, namespace: string) {
 }
 
 /** A removed service, with a node that it waits for. A node that is down comes first. */
-function remainsOf(view: View, id: string): string {
+function remainsOf(view: StoreView, id: string): string {
   const tasks = [...view.tasksOfService(id)]
   const name = (tasks[0] && view.spec(id, tasks[0].specVersion)?.name) ?? id
   const nodes = tasks.flatMap(({ node, observed }) => (node === undefined || isTerminal(observed) ? [] : (view.node(node) ?? [])))

@@ -3,12 +3,12 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { formatMemory } from '../../../../base/text/size-text.js'
 import type { Quota, QuotaName, QuotaUse } from '../../../../model/tenants/quota.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { volumeBytesIn } from '../disk/queries.js'
 import { releaseBytesIn } from '../release/queries.js'
 import { copiesInNamespace } from '../transfer/queries.js'
-import { type Demand, demandIn, labelBytes } from './demand.js'
-import { reclaims } from './history.js'
+import { demandIn, labelBytes, type QuotaDemand } from './demand.js'
+import { canReclaimHistory } from './history.js'
 import { volumeCountIn } from './volume-count.js'
 
 interface QuotaRow {
@@ -16,7 +16,7 @@ interface QuotaRow {
   /** Holds where the admin sets none. Apply refuses by it, so a change needs a new level. Left out: no bound. */
   readonly default?: number
   /** Must not read other namespaces' rows. Left out if the tables do not hold the use. */
-  readonly used?: (view: View, namespace: string) => number
+  readonly used?: (view: StoreView, namespace: string) => number
   /** The history that gives way before the quota refuses anything. */
   readonly reclaims?: string
 }
@@ -28,7 +28,8 @@ const mebibyte = 1024 * 1024
 
 const [oldReleases, completedJobs] = ['old releases', 'completed jobs']
 
-const demanded = (name: keyof Demand) => (view: View, namespace: string) => inUnit(name, demandIn(view, namespace)[name])
+const demanded = (name: keyof QuotaDemand) => (view: StoreView, namespace: string) =>
+  inUnit(name, demandIn(view, namespace)[name])
 
 export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
   cpus: { unit: 'cpus', used: demanded('cpus') },
@@ -102,12 +103,12 @@ export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
 export const quotaNames = Object.keys(quotas) as readonly QuotaName[]
 
 /** Undefined where there is no bound, as in `default`. */
-export function quotaOf(view: Pick<View, 'namespace'>, namespace: string | undefined, name: QuotaName): number | undefined {
+export function quotaOf(view: Pick<StoreView, 'namespace'>, namespace: string | undefined, name: QuotaName): number | undefined {
   const record = namespace === undefined ? undefined : view.namespace(namespace)
   return record && (record.quota?.[name] ?? quotas[name].default)
 }
 
-export interface Growth {
+export interface QuotaGrowth {
   /** Begins the error's message, such as `secret db-password`. */
   readonly subject: string
   /** What the change adds. A change that adds nothing always passes. */
@@ -117,7 +118,7 @@ export interface Growth {
 }
 
 /** Call this during apply and before the write, so that concurrent calls cannot both pass. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA */
-export function rejectOverQuota(view: View, namespace: string | undefined, name: QuotaName, growth: Growth): void {
+export function rejectOverQuota(view: StoreView, namespace: string | undefined, name: QuotaName, growth: QuotaGrowth): void {
   const limit = quotaOf(view, namespace, name)
   if (namespace === undefined || limit === undefined || growth.more <= 0) return
   const { subject, more, used = quotas[name].used?.(view, namespace) ?? 0 } = growth
@@ -125,19 +126,21 @@ export function rejectOverQuota(view: View, namespace: string | undefined, name:
   if (used + more <= limit + 1e-9) return
   const [has, adds, most] = [used, more, limit].map((amount) => amountText(name, amount))
   const spent =
-    reclaims(view) && quotas[name].reclaims === oldReleases ? ', even without its old releases (the last good release stays)' : ''
+    canReclaimHistory(view) && quotas[name].reclaims === oldReleases
+      ? ', even without its old releases (the last good release stays)'
+      : ''
   const message = `${subject}: over the quota ${name} of namespace ${namespace}, which uses ${has} of ${most} and would need ${adds} more${spent}; use less, or ask the cluster's admin for skein namespace update ${namespace} --quota ${name}=…`
   throw new SkeinError('ERR_SKEIN_OVER_QUOTA', message, { namespace, quota: name, limit, used, more, subject })
 }
 
-export function fitsQuota(view: View, namespace: string | undefined, name: QuotaName, more: number): boolean {
+export function fitsQuota(view: StoreView, namespace: string | undefined, name: QuotaName, more: number): boolean {
   const limit = quotaOf(view, namespace, name)
   return (
     namespace === undefined || limit === undefined || more <= 0 || (quotas[name].used?.(view, namespace) ?? 0) + more <= limit
   )
 }
 
-export function usageOf(view: View, namespace: string): Readonly<Record<QuotaName, QuotaUse>> {
+export function usageOf(view: StoreView, namespace: string): Readonly<Record<QuotaName, QuotaUse>> {
   const entries = quotaNames.map((name) => {
     const { unit, used, reclaims: history } = quotas[name]
     const limit = quotaOf(view, namespace, name)
@@ -147,15 +150,15 @@ export function usageOf(view: View, namespace: string): Readonly<Record<QuotaNam
         unit,
         ...(used && { used: used(view, namespace) }),
         ...(limit !== undefined && { limit }),
-        ...(history && reclaims(view) && { reclaims: history }),
+        ...(history && canReclaimHistory(view) && { reclaims: history }),
       },
     ]
   })
   return Object.fromEntries(entries) as Record<QuotaName, QuotaUse>
 }
 
-/** Turns a number of a `Demand` into the unit of its quota. */
-export function inUnit(name: keyof Demand, amount: number): number {
+/** Turns a number of a `QuotaDemand` into the unit of its quota. */
+export function inUnit(name: keyof QuotaDemand, amount: number): number {
   return quotas[name].unit === 'cpus' ? amount / 1e9 : amount
 }
 

@@ -3,16 +3,16 @@
 import { dataOf, ownerOfData, volumesOf } from '../../../../model/data/volume.js'
 import { preDeployLabels } from '../../../../model/spec/one-off.js'
 import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
-import type { View } from '../../view.js'
-import { reclaims } from './history.js'
+import type { StoreView } from '../../view.js'
+import { canReclaimHistory } from './history.js'
 
 /** The bindings, and the volumes that have none: not yet, or because they are shared or belong to a global service. */
-export function volumeCountIn(view: View, namespace: string): number {
+export function volumeCountIn(view: StoreView, namespace: string): number {
   return view.volumeCountOf(view.namespace(namespace)?.id ?? '') + unboundVolumesIn(view, namespace).size
 }
 
-export function unboundVolumesIn(view: View, namespace: string): Set<string> {
-  const services = reclaims(view) ? [...view.servicesIn(namespace)] : []
+export function unboundVolumesIn(view: StoreView, namespace: string): Set<string> {
+  const services = canReclaimHistory(view) ? [...view.servicesIn(namespace)] : []
   return new Set(
     services.flatMap(({ id, specVersion, spec }) => unboundVolumesOf(view, id, view.spec(id, specVersion), spec.autoscale?.max)),
   )
@@ -23,13 +23,13 @@ const slotsCountedMax = 20_000
 
 /** @param slotsMax The autoscaler's maximum, because no quota of volumes stops the autoscaler. */
 export function unboundVolumesOf(
-  view: View,
+  view: StoreView,
   service: string,
   spec: ResolvedServiceSpec | undefined,
   slotsMax = 0,
 ): readonly string[] {
   if (spec?.task.mounts === undefined || preDeployLabels.service in spec.labels) return []
-  const isRecounted = reclaims(view)
+  const isRecounted = canReclaimHistory(view)
   const slots = !isRecounted ? spec.mode.replicas : spec.mode.isGlobal ? 1 : Math.max(1, spec.mode.replicas, slotsMax)
   const names = new Set<string>()
   for (let slot = 1, before = -1; slot <= Math.min(slots, slotsCountedMax) && names.size > before; slot++) {

@@ -14,9 +14,9 @@ import {
   networksOfClusterMax,
 } from '../../../../model/traffic/network.js'
 import { mergeLabels } from '../../labels.js'
-import { type Need, operation } from '../../operation.js'
-import { missing, rejectInUse } from '../../users.js'
-import type { View } from '../../view.js'
+import { type LevelRequirement, operation } from '../../operation.js'
+import { rejectInUse, throwNotFound } from '../../users.js'
+import type { StoreView } from '../../view.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
 import { withdrawNetwork } from '../routed/ops.js'
@@ -75,7 +75,7 @@ export const networkOps = {
   ),
   /** Refused while a service's spec uses the network. */
   'network.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
-    const network = draft.tables.network(id) ?? missing('network', id)
+    const network = draft.tables.network(id) ?? throwNotFound('network', id)
     if (network.name === defaultNetwork.name) {
       const message = 'network default cannot be removed: services that name no network belong to it'
       throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'network is the default', reason: 'not-applicable' })
@@ -87,16 +87,16 @@ export const networkOps = {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS */
-export function rejectTakenName(view: View, name: string, namespace: string | undefined): void {
+export function rejectTakenName(view: StoreView, name: string, namespace: string | undefined): void {
   if (view.networkByName(name, namespace) === undefined) return
   const message = `network ${name} exists already; use it, or choose another name`
   throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'network', name })
 }
 
-function needOfEngine({ engine }: { readonly engine?: EngineNetwork }): Need | undefined {
+function needOfEngine({ engine }: { readonly engine?: EngineNetwork }): LevelRequirement | undefined {
   return engine && { what: 'network.create', level: 3 }
 }
 
-function needOfRouting({ routedSubnet }: { readonly routedSubnet?: string }): Need | undefined {
+function needOfRouting({ routedSubnet }: { readonly routedSubnet?: string }): LevelRequirement | undefined {
   return routedSubnet === undefined ? undefined : { what: 'a routed network', level: routedLevel }
 }

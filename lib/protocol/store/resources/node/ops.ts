@@ -30,9 +30,9 @@ import {
 import { stalledLevel } from '../../../../model/nodes/stalled-disk.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
 import { withStatus } from '../../../../model/tasks/task-status.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { labelChange, mergeLabels } from '../../labels.js'
-import { type Operation, operation } from '../../operation.js'
+import { operation, type StoreOperation } from '../../operation.js'
 import { idBeginningMin } from '../../queries.js'
 import type { Tables } from '../../tables.js'
 import { withdrawNode } from '../routed/ops.js'
@@ -167,7 +167,7 @@ export const nodeOps = {
       const was = nodeOf(draft, id)
       draft.write({ kind: 'node', key: id, record: { ...was, certificate: { key, root, notAfterMs, before } } })
     },
-  ) as Operation<{ readonly id: string } & NodeCertificate>,
+  ) as StoreOperation<{ readonly id: string } & NodeCertificate>,
   /** The node authenticated with this key. If this is its latest key, the previous key becomes invalid. */
   'node.seen': operation({ level: 1, fields: { id: string, key: string } }, (draft, { id, key }) => {
     const was = draft.tables.node(id)
@@ -217,7 +217,7 @@ export const nodeOps = {
 }
 
 /** Ephemeral workers normally stay listed for a day after going down. Near the limits, those down longest are deleted early. */
-function reclaimCapacity(draft: Draft): void {
+function reclaimCapacity(draft: StoreDraft): void {
   const { tables } = draft
   const hasCapacity = (): boolean => tables.nodeCount() < nodesMax && tables.nodesBytes < nodesBytesMax - headroomBytes
   if (hasCapacity()) return
@@ -240,7 +240,7 @@ function isGone(node: Node): boolean {
 const headroomBytes = 16 * 1024
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE; the draft is then undone, as after any rejection */
-function writeWithinBound(draft: Draft, record: Node): void {
+function writeWithinBound(draft: StoreDraft, record: Node): void {
   const { tables } = draft
   const wasBytes = tables.nodesBytes
   draft.write({ kind: 'node', key: record.id, record })
@@ -259,7 +259,7 @@ function isOvergrown({ nodesBytes }: Tables, wasBytes: number): boolean {
  * Operators refer to nodes by name, id or id prefix. Refuse a node whose id starts with another node's name, or whose name is
  * another node's id.
  */
-function rejectAmbiguous(draft: Draft, id: string, name: string): void {
+function rejectAmbiguous(draft: StoreDraft, id: string, name: string): void {
   const beginnings = Array.from({ length: id.length - idBeginningMin + 1 }, (_, i) => id.slice(0, idBeginningMin + i))
   const other =
     beginnings.map((each) => draft.tables.nodeByName(each)).find((each) => each !== undefined && each.id !== id) ??
@@ -270,7 +270,7 @@ function rejectAmbiguous(draft: Draft, id: string, name: string): void {
 }
 
 /** A new node may take the name of an ephemeral worker that is down. The old record is then deleted. */
-function inheritName(draft: Draft, name: string): string {
+function inheritName(draft: StoreDraft, name: string): string {
   const node = draft.tables.nodeByName(name)
   if (node === undefined || !isEphemeralWorker(node)) return freeName(draft, name)
   if (node.state !== 'down') {
@@ -286,7 +286,7 @@ function inheritName(draft: Draft, name: string): string {
 }
 
 /** Names must be unique. A node that is down keeps its name, because it may return. */
-function freeName(draft: Draft, name: string): string {
+function freeName(draft: StoreDraft, name: string): string {
   const node = draft.tables.nodeByName(name)
   if (node === undefined) return name
   const message = `a node named ${name} exists already (${node.id}, ${node.state}): give this one another name, or remove that one first`
@@ -310,7 +310,7 @@ function availabilityBy(by: string, was: Node, availability: Availability): Pick
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: 'worker', verb: 'control.nodes.availability' })
 }
 
-function removeNode(draft: Draft, { id }: { readonly id: string }): void {
+function removeNode(draft: StoreDraft, { id }: { readonly id: string }): void {
   const node = nodeOf(draft, id)
   const { cluster } = draft.tables
   if (cluster === undefined)
@@ -335,7 +335,7 @@ const formerNodesMax = 50_000
  * Rejects the nodes' ids until their certificates expire, because a key may be stolen or its node only partitioned. Takes all
  * nodes at once, because the list is expensive to copy.
  */
-function keepOut(draft: Draft, gone: readonly Node[]): void {
+function keepOut(draft: StoreDraft, gone: readonly Node[]): void {
   const { cluster } = draft.tables
   const former = gone.flatMap(({ id, certificate }) =>
     certificate === undefined ? [] : [{ id, untilMs: certificate.notAfterMs }],
@@ -348,7 +348,7 @@ function keepOut(draft: Draft, gone: readonly Node[]): void {
 }
 
 /** Deletes the node's record and marks its unfinished tasks as orphaned. */
-function dropNode(draft: Draft, { id, name }: Node, message: string): void {
+function dropNode(draft: StoreDraft, { id, name }: Node, message: string): void {
   for (const task of [...draft.tables.tasksOfNode(id)]) {
     if (isTerminal(task.observed)) continue
     const record = withStatus(task, { message }, { observed: 'orphaned', observedAtMs: draft.atMs, version: draft.version })
@@ -360,7 +360,7 @@ function dropNode(draft: Draft, { id, name }: Node, message: string): void {
 }
 
 /** Removes the records of the lost managers. Otherwise the leader would add them to raft again. */
-export function keepOneManager(draft: Draft, keep: string): void {
+export function keepOneManager(draft: StoreDraft, keep: string): void {
   const survivor = nodeOf(draft, keep)
   if (survivor.role !== 'manager')
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `node ${survivor.name} is no manager and cannot lead alone`, {
@@ -373,7 +373,7 @@ export function keepOneManager(draft: Draft, keep: string): void {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-export function nodeOf(draft: Draft, id: string): Node {
+export function nodeOf(draft: StoreDraft, id: string): Node {
   const node = draft.tables.node(id)
   if (node !== undefined) return node
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `node ${id}: there is none; see the list of nodes`, { kind: 'node', ref: id })

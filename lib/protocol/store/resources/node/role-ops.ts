@@ -2,9 +2,9 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { boolean, natural, oneOf, string } from '../../../../base/wire/decode.js'
-import type { Cluster } from '../../../../model/cluster.js'
+import type { ClusterRecord } from '../../../../model/cluster.js'
 import type { Node } from '../../../../model/nodes/node.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { nodeOf } from './ops.js'
 
@@ -60,11 +60,11 @@ function staysManager({ role, becoming }: Node): boolean {
   return role === 'manager' && becoming === undefined
 }
 
-function changeCluster(draft: Draft, change: Partial<Cluster>): void {
+function changeCluster(draft: StoreDraft, change: Partial<ClusterRecord>): void {
   draft.write({ kind: 'cluster', key: '', record: { ...clusterOf(draft), ...change, version: draft.version } })
 }
 
-function clusterOf(draft: Draft): Cluster {
+function clusterOf(draft: StoreDraft): ClusterRecord {
   const { cluster } = draft.tables
   if (cluster !== undefined) return cluster
   throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', {

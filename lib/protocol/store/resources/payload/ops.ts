@@ -6,10 +6,10 @@ import { checkPayload, checkPayloadName, type PayloadHead, type PayloadKind } fr
 import { checkSealed } from '../../../../model/data/secret.js'
 import { needOfNote } from '../../../../model/object-note.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { labelChange, mergeLabels } from '../../labels.js'
 import { operation } from '../../operation.js'
-import { missing, rejectInUse } from '../../users.js'
+import { rejectInUse, throwNotFound } from '../../users.js'
 import { labelBytes } from '../namespace/demand.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
@@ -30,12 +30,12 @@ export const payloadOps = {
   ),
   /** Only labels may change. A null value removes a label. */
   'secret.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
-    const was = draft.tables.secret(id) ?? missing('secret', id)
+    const was = draft.tables.secret(id) ?? throwNotFound('secret', id)
     draft.write({ kind: 'secret', key: id, record: relabelled(draft, 'secret', was, labels) })
   }),
   /** Refused while a service's spec uses the secret. */
   'secret.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
-    rejectInUse(draft.tables, 'secret', draft.tables.secret(id) ?? missing('secret', id))
+    rejectInUse(draft.tables, 'secret', draft.tables.secret(id) ?? throwNotFound('secret', id))
     draft.write({ kind: 'secret', key: id, record: undefined })
   }),
   'config.create': operation(
@@ -48,18 +48,18 @@ export const payloadOps = {
   ),
   /** Only labels may change. A null value removes a label. */
   'config.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
-    const was = draft.tables.config(id) ?? missing('config', id)
+    const was = draft.tables.config(id) ?? throwNotFound('config', id)
     draft.write({ kind: 'config', key: id, record: relabelled(draft, 'config', was, labels) })
   }),
   /** Refused while a service's spec uses the config. */
   'config.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
-    rejectInUse(draft.tables, 'config', draft.tables.config(id) ?? missing('config', id))
+    rejectInUse(draft.tables, 'config', draft.tables.config(id) ?? throwNotFound('config', id))
     draft.write({ kind: 'config', key: id, record: undefined })
   }),
 }
 
 function newHead(
-  draft: Draft,
+  draft: StoreDraft,
   kind: PayloadKind,
   { id, name, labels, namespace, note }: Pick<PayloadHead, 'id' | 'name' | 'labels' | 'namespace' | 'note'>,
   value: Uint8Array,
@@ -89,7 +89,7 @@ function newHead(
 }
 
 function relabelled<Payload extends PayloadHead>(
-  { tables, atMs, version }: Draft,
+  { tables, atMs, version }: StoreDraft,
   kind: PayloadKind,
   was: Payload,
   labels: Readonly<Record<string, string | null>>,

@@ -2,19 +2,19 @@
 
 import type { PayloadHead, PayloadKind } from '../../../../model/data/payload.js'
 import { generationLabel, generationOf, stackLabel } from '../../../../model/stacks/stack-label.js'
-import type { Draft } from '../../draft.js'
-import type { View } from '../../view.js'
+import type { StoreDraft } from '../../draft.js'
+import type { StoreView } from '../../view.js'
 import { labelBytes } from '../namespace/demand.js'
-import { dropHistoryOf, lastUsesIn, reclaims, stillUsed } from '../namespace/history.js'
+import { canReclaimHistory, dropHistoryOf, lastUsesIn, stillUsed } from '../namespace/history.js'
 import { fitsQuota } from '../namespace/quotas.js'
 
 /** A stack's values that a later generation has replaced, and that no live work needs. Oldest first. */
 export function dispensablePayloads(
-  view: View,
+  view: StoreView,
   namespace: string,
   kind: PayloadKind,
 ): readonly { readonly id: string; readonly name: string; readonly sizeBytes: number }[] {
-  if (!reclaims(view)) return []
+  if (!canReclaimHistory(view)) return []
   const all = [...view[`${kind}sIn`](namespace)].filter(({ labels }) => labels[stackLabel] !== undefined)
   const lineOf = ({ name, labels }: PayloadHead): string => `${labels[stackLabel]} ${labels[generationLabel] ?? name}`
   const newest = new Map(all.sort((a, b) => generationOf(a) - generationOf(b)).map((each) => [lineOf(each), each]))
@@ -29,7 +29,7 @@ export function dispensablePayloads(
     }))
 }
 
-export function reclaimPayloads(draft: Draft, namespace: string | undefined, kind: PayloadKind, sizeBytes: number): void {
+export function reclaimPayloads(draft: StoreDraft, namespace: string | undefined, kind: PayloadKind, sizeBytes: number): void {
   const { tables } = draft
   const hasCapacity = (): boolean =>
     fitsQuota(tables, namespace, `${kind}s`, 1) && fitsQuota(tables, namespace, `${kind}Bytes`, sizeBytes)

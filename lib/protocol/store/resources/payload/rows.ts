@@ -4,7 +4,7 @@ import { bytes, string } from '../../../../base/wire/decode.js'
 import type { Config } from '../../../../model/data/config.js'
 import type { PayloadHead, PayloadKind } from '../../../../model/data/payload.js'
 import type { Secret } from '../../../../model/data/secret.js'
-import { resealed, unchanged, unsealed, withRaisedVersion } from '../../backup-rule.js'
+import { resealRecord, unchanged, unsealRecord, withRaisedVersion } from '../../backup-rule.js'
 import { NamedTable } from '../../collections/named-table.js'
 import { count, labels, openFields, plain, text } from '../../forms.js'
 import { defineResource, eventsOfNamed, kindOfRow } from '../../resource.js'
@@ -37,8 +37,8 @@ export const payloads = defineResource({
       form: secretForm,
       backup: {
         save: (secret, saving) =>
-          unsealed(secret, saving, `secret ${secret.name}`, 'remove it (skein secret rm), then create it again'),
-        restore: (secret, restoring) => withRaisedVersion(resealed(secret, restoring), restoring),
+          unsealRecord(secret, saving, `secret ${secret.name}`, 'remove it (skein secret rm), then create it again'),
+        restore: (secret, restoring) => withRaisedVersion(resealRecord(secret, restoring), restoring),
       },
       events: eventsOfNamed('secret'),
     }),

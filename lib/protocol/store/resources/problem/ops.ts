@@ -4,7 +4,7 @@ import { SkeinError } from '../../../../base/errors.js'
 import { array, bytes, number, object, optional, string } from '../../../../base/wire/decode.js'
 import { webhookId } from '../../../../model/problem.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { hostFindings } from './rows.js'
 
@@ -47,6 +47,6 @@ export function noWebhook(): SkeinError {
   return new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'webhook', ref: webhookId })
 }
 
-function forgetNotices(draft: Draft): void {
+function forgetNotices(draft: StoreDraft): void {
   for (const { id } of draft.tables.notices()) draft.write({ kind: 'notice', key: id, record: undefined })
 }

@@ -1,8 +1,8 @@
 /** The webhook, the problems that it has received, and the findings of host checks. */
 
 import { array, bytes, number, object, string } from '../../../../base/wire/decode.js'
-import { type HostCheck, type Notice, type WebhookRecord, webhookId } from '../../../../model/problem.js'
-import { resealed, unsealed } from '../../backup-rule.js'
+import { type HostCheckRecord, type SentAlert, type WebhookRecord, webhookId } from '../../../../model/problem.js'
+import { resealRecord, unsealRecord } from '../../backup-rule.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { fields, openFields, plain, text } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
@@ -16,23 +16,23 @@ export const problems = defineResource({
       key: string,
       form: fields<WebhookRecord>({ id: text, receiver: text, sealed: plain(bytes), updatedAtMs: plain(number) }),
       backup: {
-        save: (webhook, saving) => unsealed(webhook, saving, 'the webhook', 'set it again (skein webhook set)'),
-        restore: resealed,
+        save: (webhook, saving) => unsealRecord(webhook, saving, 'the webhook', 'set it again (skein webhook set)'),
+        restore: resealRecord,
       },
     }),
     notice: kindOfRow({
       code: 34,
       key: string,
-      form: openFields<Notice>({ id: text, kind: text, severity: text, title: text, sinceMs: plain(number) }),
+      form: openFields<SentAlert>({ id: text, kind: text, severity: text, title: text, sinceMs: plain(number) }),
       // The old cluster has probably sent their ends since.
       backup: 'dropped',
     }),
     hostCheck: kindOfRow({
       code: 35,
       key: string,
-      form: fields<HostCheck>({
+      form: fields<HostCheckRecord>({
         node: text,
-        findings: plain<HostCheck['findings']>(hostFindings),
+        findings: plain<HostCheckRecord['findings']>(hostFindings),
         sinceMs: plain(number),
         checkedAtMs: plain(number),
       }),
@@ -42,16 +42,16 @@ export const problems = defineResource({
   open() {
     const [webhook, notice, hostCheck] = [
       new SortedTable<WebhookRecord>(),
-      new SortedTable<Notice>(),
-      new SortedTable<HostCheck>(),
+      new SortedTable<SentAlert>(),
+      new SortedTable<HostCheckRecord>(),
     ]
     return {
       tables: { webhook, notice, hostCheck },
       view: {
         webhook: () => webhook.get(webhookId),
-        notices: (): Iterable<Notice> => notice.values(),
+        notices: (): Iterable<SentAlert> => notice.values(),
         hostCheck: (node: string) => hostCheck.get(node),
-        hostChecks: (): Iterable<HostCheck> => hostCheck.values(),
+        hostChecks: (): Iterable<HostCheckRecord> => hostCheck.values(),
       },
     }
   },

@@ -3,14 +3,14 @@ import { SkeinError } from '../../../../base/errors.js'
 import { nameKey } from '../../../../model/apps/lease.js'
 import { jobsBytesMax, jobsMax, type QueueRecord, queuesMax } from '../../../../model/apps/queue.js'
 import type { NamespaceCounts } from '../../collections/namespace-counter.js'
-import type { Draft } from '../../draft.js'
-import type { View } from '../../view.js'
+import type { StoreDraft } from '../../draft.js'
+import type { StoreView } from '../../view.js'
 import { checkTenantCapacity, tenantsMax } from '../namespace/capacity.js'
-import { reclaims } from '../namespace/history.js'
+import { canReclaimHistory } from '../namespace/history.js'
 import { fitsQuota, quotaOf } from '../namespace/quotas.js'
-import { dropFinished, writeQueue } from './moves.js'
+import { dropFinished, writeQueue } from './transitions.js'
 
-export interface Amount {
+export interface QueueSize {
   readonly jobs: number
   readonly bytes: number
 }
@@ -20,7 +20,7 @@ const quotaOfUnit = { jobs: 'queueJobs', bytes: 'queueBytes' } as const
 const inAll = (counts: NamespaceCounts): number => counts.of(undefined) + counts.ofTenants
 
 /** What a namespace may still add. Negative if it holds too much. */
-function remainingCapacity(view: View, namespace: string | undefined, quota: 'queueJobs' | 'queueBytes'): number {
+function remainingCapacity(view: StoreView, namespace: string | undefined, quota: 'queueJobs' | 'queueBytes'): number {
   const [counts, clusterMax] = quota === 'queueJobs' ? [view.queues.use.jobs, jobsMax] : [view.queues.use.bytes, jobsBytesMax]
   const inCluster = clusterMax - inAll(counts)
   if (namespace === undefined) return inCluster
@@ -28,14 +28,14 @@ function remainingCapacity(view: View, namespace: string | undefined, quota: 'qu
   return Math.min(inCluster, inQuota, tenantsMax[quota] - counts.ofTenants)
 }
 
-export function hasQueueCapacity(view: View, namespace: string | undefined, more: Amount): boolean {
+export function hasQueueCapacity(view: StoreView, namespace: string | undefined, more: QueueSize): boolean {
   return (
     more.jobs <= remainingCapacity(view, namespace, 'queueJobs') && more.bytes <= remainingCapacity(view, namespace, 'queueBytes')
   )
 }
 
 /** Drops completed jobs until `more` fits, or none is left. Another namespace's go only at a limit that both share. */
-export function evict(draft: Draft, namespace: string | undefined, more: Amount): void {
+export function evictCompletedJobs(draft: StoreDraft, namespace: string | undefined, more: QueueSize): void {
   const { tables } = draft
   const fits = (): boolean => hasQueueCapacity(tables, namespace, more)
   if (fits()) return
@@ -43,13 +43,13 @@ export function evict(draft: Draft, namespace: string | undefined, more: Amount)
     (['jobs', 'bytes'] as const).every(
       (unit) => tables.queues.use[unit].of(namespace) + more[unit] <= (quotaOf(tables, namespace, quotaOfUnit[unit]) ?? Infinity),
     )
-  dropSpent(draft, namespace, reclaims(tables) ? fitsOwn : fits)
-  if (!reclaims(tables) || !fitsOwn()) return
+  dropSpent(draft, namespace, canReclaimHistory(tables) ? fitsOwn : fits)
+  if (!canReclaimHistory(tables) || !fitsOwn()) return
   for (const unit of ['jobs', 'bytes'] as const) evictShared(draft, namespace, unit, more[unit])
 }
 
 /** The namespace with the most completed jobs, or bytes of them, gives way first. */
-function evictShared(draft: Draft, namespace: string | undefined, unit: keyof Amount, more: number): void {
+function evictShared(draft: StoreDraft, namespace: string | undefined, unit: keyof QueueSize, more: number): void {
   const [{ tables }, quota] = [draft, quotaOfUnit[unit]]
   const [used, spent] = [tables.queues.use[unit], tables.queues.spent[unit]]
   const fits = (): boolean => more <= remainingCapacity(tables, namespace, quota)
@@ -63,7 +63,7 @@ function evictShared(draft: Draft, namespace: string | undefined, unit: keyof Am
   }
 }
 
-function dropSpent(draft: Draft, namespace: string | undefined, isEnough: () => boolean): void {
+function dropSpent(draft: StoreDraft, namespace: string | undefined, isEnough: () => boolean): void {
   const { tables } = draft
   for (const record of tables.queues.allIn(namespace)) {
     const key = nameKey(record)
@@ -75,8 +75,8 @@ function dropSpent(draft: Draft, namespace: string | undefined, isEnough: () => 
 }
 
 /** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TOO_LARGE */
-export function reclaimQueueCapacity(draft: Draft, namespace: string | undefined, queue: string, more: Amount): void {
-  evict(draft, namespace, more)
+export function reclaimQueueCapacity(draft: StoreDraft, namespace: string | undefined, queue: string, more: QueueSize): void {
+  evictCompletedJobs(draft, namespace, more)
   if (hasQueueCapacity(draft.tables, namespace, more)) return
   if (namespace !== undefined) {
     const [{ tables }, subject] = [draft, `queue ${queue}`]
@@ -91,9 +91,9 @@ export function reclaimQueueCapacity(draft: Draft, namespace: string | undefined
 }
 
 /** Call this before a queue's first record is written. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TOO_LARGE */
-export function admitQueue(draft: Draft, namespace: string | undefined, queue: string): void {
+export function admitQueue(draft: StoreDraft, namespace: string | undefined, queue: string): void {
   const view = draft.tables
-  if (reclaims(view)) evictQueue(draft, namespace)
+  if (canReclaimHistory(view)) evictQueue(draft, namespace)
   if (namespace !== undefined)
     checkTenantCapacity(view, namespace, 'queues', view.queues.use.queues, { subject: `queue ${queue}`, more: 1 })
   if (view.queues.use.queues.of(namespace) < queuesMax) return
@@ -102,7 +102,7 @@ export function admitQueue(draft: Draft, namespace: string | undefined, queue: s
 }
 
 /** A queue that has only completed jobs and no settings or schedules gives its place to a new queue. */
-function evictQueue(draft: Draft, namespace: string | undefined): void {
+function evictQueue(draft: StoreDraft, namespace: string | undefined): void {
   const { queues } = draft.tables
   const isOwnLimit = !fitsQuota(draft.tables, namespace, 'queues', 1) || queues.use.queues.of(namespace) >= queuesMax
   if (!isOwnLimit && (namespace === undefined || queues.use.queues.ofTenants < tenantsMax.queues)) return

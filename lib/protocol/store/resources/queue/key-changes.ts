@@ -2,7 +2,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { array, bytes, integer, natural, object, optional, type Read, type Reader, string } from '../../../../base/wire/decode.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { kvOps } from '../kv/ops.js'
 
 const version: Reader<number | 'absent'> = (value, path) => (value === 'absent' ? value : natural(value, path))
@@ -15,7 +15,7 @@ export const keyChanges = object({
 type KeyChanges = Read<typeof keyChanges>
 
 /** @throws {SkeinError} as the operations on keys */
-export function changeKeys(draft: Draft, { checks, writes }: KeyChanges, namespace: string | undefined): void {
+export function changeKeys(draft: StoreDraft, { checks, writes }: KeyChanges, namespace: string | undefined): void {
   const where = inNamespace(namespace)
   for (const check of checks) kvOps['kv.check'].apply(draft, { ...check, ...where })
   for (const { key, value, increment, ...lifetime } of writes) {
@@ -29,7 +29,11 @@ export function changeKeys(draft: Draft, { checks, writes }: KeyChanges, namespa
 }
 
 /** Makes all the changes, or none and returns why. The text is stored, so it must not use messages that releases may reword. */
-export function tryToChangeKeys(draft: Draft, { checks, writes }: KeyChanges, namespace: string | undefined): string | undefined {
+export function tryToChangeKeys(
+  draft: StoreDraft,
+  { checks, writes }: KeyChanges,
+  namespace: string | undefined,
+): string | undefined {
   let step = ''
   try {
     draft.part((part) => {

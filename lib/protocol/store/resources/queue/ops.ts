@@ -23,15 +23,15 @@ import {
   type NewJob,
   settingNames,
 } from '../../../../model/apps/queue.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { admitQueue, reclaimQueueCapacity } from './capacity.js'
-import { moved, noLease, shared, untried } from './job.js'
+import { internPolicy, noAttempts, noLease, withJobState } from './job.js'
 import { changeKeys, keyChanges } from './key-changes.js'
 import { freeJobsOf, releaseAll } from './lost-jobs.js'
-import { cancel, dropJob, emptyQueue, endRevoked, entryState, settle, writeJob, writeQueue } from './moves.js'
 import { hasJobHistory } from './queries.js'
+import { cancelJob, dropJob, emptyQueue, endRevoked, entryState, settleQueue, writeJob, writeQueue } from './transitions.js'
 
 export const newJob: Reader<NewJob> = (value, path) => {
   if (isNewJob(value)) return value
@@ -78,9 +78,9 @@ export const queueOps = {
     (draft, { queue, ids, force, namespace }) => {
       const key = keyIn(namespace, queue)
       const jobs = chosen(draft, key, jobStates, { ids, count: 0 }).filter((job) => !isFinished(job) || (force && isRevoked(job)))
-      for (const job of jobs) cancel(draft, job)
+      for (const job of jobs) cancelJob(draft, job)
       if (force) for (const job of chosen(draft, key, ['cancelled'], { ids, count: 0 }).filter(isRevoked)) endRevoked(draft, job)
-      settle(draft, key, jobs.length)
+      settleQueue(draft, key, jobs.length)
       draft.result = jobs.length
     },
   ),
@@ -94,7 +94,7 @@ export const queueOps = {
       for (const job of jobs)
         writeJob(
           draft,
-          moved(job, job.state === 'delayed' ? 'waiting' : 'blocked', Math.min(job.atMs, draft.atMs), job.tries, job.hold),
+          withJobState(job, job.state === 'delayed' ? 'waiting' : 'blocked', Math.min(job.atMs, draft.atMs), job.tries, job.hold),
         )
       draft.result = jobs.length
     },
@@ -125,7 +125,7 @@ export const queueOps = {
     let seq = was.nextSeq
     for (const job of jobs) {
       const tries = { ...job.tries, failures: 0, losses: 0 }
-      writeJob(draft, moved({ ...job, seq: seq++ }, entryState(draft, key, job.group, draft.atMs), draft.atMs, tries))
+      writeJob(draft, withJobState({ ...job, seq: seq++ }, entryState(draft, key, job.group, draft.atMs), draft.atMs, tries))
     }
     writeQueue(draft, key, { ...was, nextSeq: seq })
   }),
@@ -136,7 +136,7 @@ export const queueOps = {
       const key = keyIn(namespace, queue)
       const jobs = chosen(draft, key, states, which).filter(({ hold }) => hold === undefined)
       for (const job of jobs) dropJob(draft, job)
-      settle(draft, key, 0)
+      settleQueue(draft, key, 0)
       draft.result = jobs.length
     },
   ),
@@ -148,9 +148,9 @@ export const queueOps = {
       freeJobsOf(draft, { id: noLease })
       for (const job of draft.tables.queues.index(key).nextDue(count)) {
         if (job.atMs > draft.atMs) break
-        writeJob(draft, moved(job, 'waiting', job.atMs))
+        writeJob(draft, withJobState(job, 'waiting', job.atMs))
       }
-      settle(draft, key, count)
+      settleQueue(draft, key, count)
     },
   ),
   /** Ends the wait for the holder of an expired lease. */
@@ -159,13 +159,18 @@ export const queueOps = {
   ),
 }
 
-export function recordOf(draft: Draft, name: string, namespace: string | undefined) {
+export function recordOf(draft: StoreDraft, name: string, namespace: string | undefined) {
   const found = draft.tables.queues.record(keyIn(namespace, name))
   if (found === undefined) admitQueue(draft, namespace, name)
   return found ?? emptyQueue(name, namespace)
 }
 
-function withoutKnown({ tables }: Draft, key: string, jobs: readonly NewJob[], replace: ReadonlySet<number>): readonly NewJob[] {
+function withoutKnown(
+  { tables }: StoreDraft,
+  key: string,
+  jobs: readonly NewJob[],
+  replace: ReadonlySet<number>,
+): readonly NewJob[] {
   const [index, fresh] = [tables.queues.index(key), new Map<string, NewJob>()]
   for (const [at, job] of jobs.entries()) {
     if (replace.has(at)) fresh.delete(job[0])
@@ -176,24 +181,24 @@ function withoutKnown({ tables }: Draft, key: string, jobs: readonly NewJob[], r
 }
 
 /** A job that is replaced before it finishes has no result, so its callers get that of the replacement. */
-export function addedInOf(draft: Draft, replaced?: JobRecord): number {
+export function addedInOf(draft: StoreDraft, replaced?: JobRecord): number {
   if (replaced !== undefined && !isFinished(replaced)) return replaced.addedIn
   return hasJobHistory(draft.tables) ? draft.version : 0
 }
 
 /** Ends the jobs that these jobs replace. Returns the number of running ones, whose records stay to pass on their holds. */
-function endReplacedJobs(draft: Draft, key: string, jobs: readonly NewJob[]): number {
+function endReplacedJobs(draft: StoreDraft, key: string, jobs: readonly NewJob[]): number {
   const earlier = chosen(draft, key, jobStates, { ids: jobs.map(([id]) => id), count: 0 })
   for (const job of earlier) {
     if (isFinished(job)) draft.tables.queues.dropped.add(job, draft.atMs, draft.version - 1)
     if (job.hold === undefined) dropJob(draft, job)
-    else cancel(draft, { ...job, data: '', tries: untried })
+    else cancelJob(draft, { ...job, data: '', tries: noAttempts })
   }
   return earlier.filter(({ hold }) => hold !== undefined).length
 }
 
 function newRecord(
-  draft: Draft,
+  draft: StoreDraft,
   queue: string,
   seq: number,
   addedIn: number,
@@ -208,19 +213,19 @@ function newRecord(
     data: asText(data),
     priority,
     group,
-    policy: shared(policy),
+    policy: internPolicy(policy),
     addedAtMs,
     addedIn,
     state: hold === undefined ? entryState(draft, queue, group, atMs) : 'blocked',
     atMs,
-    tries: untried,
+    tries: noAttempts,
     hold,
     result: '',
   }
 }
 
 function chosen(
-  { tables }: Draft,
+  { tables }: StoreDraft,
   key: string,
   states: readonly JobRecord['state'][],
   { ids, count }: { readonly ids?: readonly string[]; readonly count: number },

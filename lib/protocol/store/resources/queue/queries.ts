@@ -2,7 +2,7 @@
 
 import { defaultKeep, type JobRecord, jobControlLevel, jobHistoryLevel } from '../../../../model/apps/queue.js'
 import { levelOf } from '../../../../model/level.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { startsLeft } from './rate.js'
 import type { QueueView } from './tables.js'
 
@@ -11,12 +11,12 @@ const spentBytesMax = 32 * 1024 * 1024
 /** One command frees all jobs of a lease. More would stall every manager for a large part of an election timeout. */
 const heldMax = 10_000
 
-export function hasJobControl(view: Pick<View, 'cluster'>): boolean {
+export function hasJobControl(view: Pick<StoreView, 'cluster'>): boolean {
   return levelOf(view.cluster) >= jobControlLevel
 }
 
 /** How many jobs may start now, on all workers together. */
-export function startable(queues: QueueView, key: string, nowMs: number): number {
+export function countStartableJobs(queues: QueueView, key: string, nowMs: number): number {
   const [record, index] = [queues.record(key), queues.index(key)]
   if (record === undefined || record.isPaused) return 0
   const capacity = (record.settings.concurrencyMax ?? Number.POSITIVE_INFINITY) - index.count('active')

@@ -15,23 +15,28 @@ import {
   string,
   transform,
 } from '../../../../base/wire/decode.js'
-import { delayReasons, type JobScheduleRecord, type Span, type Timing } from '../../../../model/apps/job-schedule.js'
+import {
+  delayReasons,
+  type JobScheduleRecord,
+  type ScheduleSpan,
+  type ScheduleTiming,
+} from '../../../../model/apps/job-schedule.js'
 import {
   asBytes,
   asText,
   errorReasons,
-  type Hold,
   isPolicy,
+  type JobAttempts,
   type JobError,
+  type JobHold,
   type JobRecord,
   jobStates,
   type QueueRecord,
-  type Tries,
 } from '../../../../model/apps/queue.js'
 import { unchanged, withRaisedVersion } from '../../backup-rule.js'
 import { count, type Form, list, maybe, openFields, plain, text } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
-import { moved, noLease, shared, untried, withoutLostTurn } from './job.js'
+import { internPolicy, noAttempts, noLease, withJobState, withoutLostTurn } from './job.js'
 import { QueueTables, type QueueView } from './tables.js'
 
 const queueForm = openFields<QueueRecord>({
@@ -53,8 +58,8 @@ const errorForm = openFields<JobError>({
   reason: plain(oneOf(...errorReasons)),
   message: text,
 })
-const triesForm = openFields<Tries>({ attempt: count, failures: count, losses: count, errors: list(errorForm) })
-const holdForm = maybe(openFields<Hold>({ lease: text, node: text, turn: text }))
+const triesForm = openFields<JobAttempts>({ attempt: count, failures: count, losses: count, errors: list(errorForm) })
+const holdForm = maybe(openFields<JobHold>({ lease: text, node: text, turn: text }))
 
 /** Written out, because a snapshot may hold a million jobs. A job that was never started omits three fields, and `addedIn` comes last unless it is 0. */
 const jobForm: Form<JobRecord> = {
@@ -76,12 +81,12 @@ const jobForm: Form<JobRecord> = {
       data: asText(bytes(parts[3], path)),
       priority: integer(parts[4], path),
       group: string(parts[5], path),
-      policy: shared(parts[6]),
+      policy: internPolicy(parts[6]),
       addedAtMs: number(parts[7], path),
       addedIn: natural(parts[isTried ? 13 : 10] ?? 0, path),
       state,
       atMs: number(parts[9], path),
-      tries: isTried ? triesForm.unpack(parts[10], path) : untried,
+      tries: isTried ? triesForm.unpack(parts[10], path) : noAttempts,
       hold: holdForm.unpack(parts[11], path),
       result: isTried ? asText(bytes(parts[12], path)) : '',
     }
@@ -89,7 +94,8 @@ const jobForm: Form<JobRecord> = {
 }
 
 const [cronTiming, interval] = [object({ cron: string, timezone: string }), object({ everyMs: natural })]
-export const timing: Reader<Timing> = (value, path) => (Object.hasOwn(value ?? {}, 'cron') ? cronTiming : interval)(value, path)
+export const timing: Reader<ScheduleTiming> = (value, path) =>
+  (Object.hasOwn(value ?? {}, 'cron') ? cronTiming : interval)(value, path)
 
 const scheduleForm = openFields<JobScheduleRecord>({
   queue: text,
@@ -100,7 +106,7 @@ const scheduleForm = openFields<JobScheduleRecord>({
   priority: plain(integer),
   group: text,
   policy: plain((value, path) => {
-    if (isPolicy(value)) return shared(value)
+    if (isPolicy(value)) return internPolicy(value)
     throw badMessage(path, 'the policy of a job', value)
   }),
   runsMax: maybe(count),
@@ -109,16 +115,16 @@ const scheduleForm = openFields<JobScheduleRecord>({
   dueMs: maybe(count),
   plannedAtMs: count,
   isAfterGap: plain(boolean),
-  used: list(plain(transform(array(natural), ([fromMs = 0, toMs = 0]): Span => [fromMs, toMs]))),
+  used: list(plain(transform(array(natural), ([fromMs = 0, toMs = 0]): ScheduleSpan => [fromMs, toMs]))),
   lastJob: maybe(text),
   delay: maybe(plain(object({ reason: oneOf(...delayReasons), untilMs: natural }))),
 })
 
 /** A backup holds no leases, so an active or reserved job waits again. `queue.tidy` ends a revoked hold, which also frees its group. */
 function unheld(job: JobRecord): JobRecord {
-  if (job.state === 'active') return moved(job, 'waiting', job.atMs)
+  if (job.state === 'active') return withJobState(job, 'waiting', job.atMs)
   if (job.tries.reservation !== undefined)
-    return moved(job, 'waiting', job.atMs - job.tries.reservation.forMs, withoutLostTurn(job.tries))
+    return withJobState(job, 'waiting', job.atMs - job.tries.reservation.forMs, withoutLostTurn(job.tries))
   return job.hold === undefined ? job : { ...job, hold: { ...job.hold, lease: noLease } }
 }
 

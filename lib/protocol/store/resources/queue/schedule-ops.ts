@@ -7,22 +7,22 @@ import {
   type JobScheduleRecord,
   jobSchedulesLevel,
   nextDueMs,
-  type Span,
+  type ScheduleSpan,
   schedulesMax,
   spanAround,
 } from '../../../../model/apps/job-schedule.js'
 import { keyIn, namespaceOfKey } from '../../../../model/apps/lease.js'
 import { asText, isFinished, jobKey } from '../../../../model/apps/queue.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { operationInNamespace } from '../namespace/operation.js'
-import { evict, hasQueueCapacity, reclaimQueueCapacity } from './capacity.js'
-import { shared, untried } from './job.js'
-import { entryState, settle, writeJob, writeQueue } from './moves.js'
+import { evictCompletedJobs, hasQueueCapacity, reclaimQueueCapacity } from './capacity.js'
+import { internPolicy, noAttempts } from './job.js'
 import { addedInOf, newJob, recordOf } from './ops.js'
 import { hasJobHistory } from './queries.js'
 import { timing } from './rows.js'
 import { bytesOfSchedule } from './schedule-index.js'
+import { entryState, settleQueue, writeJob, writeQueue } from './transitions.js'
 
 /**
  * - `fire`: adds the job that is due, and moves on to `nextMs`.
@@ -37,7 +37,7 @@ const firing = object({
   nextMs: optional(natural),
   isAfterGap: optional(boolean),
 })
-export type Firing = Read<typeof firing>
+export type ScheduleFiring = Read<typeof firing>
 
 /** An outage starts one span, and a jump of the clock with its correction two. */
 const spansRetained = 8
@@ -55,7 +55,7 @@ export const scheduleOps = {
     (draft, { queue: name, job: [id, packed, , priority, group, policy], timing, runsMax, dueMs, wallMs, namespace }) => {
       const queue = keyIn(namespace, name)
       const was = draft.tables.queues.schedules.get(jobKey(queue, id))
-      const fields = { queue, id, timing, data: asText(packed), priority, group, policy: shared(policy), runsMax }
+      const fields = { queue, id, timing, data: asText(packed), priority, group, policy: internPolicy(policy), runsMax }
       if (was === undefined) admitSchedule(draft, namespace, name)
       const bytes = bytesOfSchedule(fields) - (was === undefined ? 0 : bytesOfSchedule(was))
       if (was === undefined || bytes > 0) reclaimQueueCapacity(draft, namespace, name, { jobs: Number(was === undefined), bytes })
@@ -78,7 +78,7 @@ export const scheduleOps = {
       const queue = keyIn(namespace, name)
       const keys = [...new Set(ids)].map((id) => jobKey(queue, id)).filter((key) => draft.tables.queues.schedules.get(key))
       for (const key of keys) draft.write({ kind: 'queueSchedule', key, record: undefined })
-      settle(draft, queue, 0)
+      settleQueue(draft, queue, 0)
       draft.result = keys.length
     },
   ),
@@ -108,11 +108,11 @@ function isCurrent(schedule: JobScheduleRecord | undefined, version: number): sc
   return schedule?.version === version
 }
 
-function write(draft: Draft, schedule: JobScheduleRecord): void {
+function write(draft: StoreDraft, schedule: JobScheduleRecord): void {
   draft.write({ kind: 'queueSchedule', key: jobKey(schedule.queue, schedule.id), record: schedule })
 }
 
-function admitSchedule({ tables }: Draft, namespace: string | undefined, queue: string): void {
+function admitSchedule({ tables }: StoreDraft, namespace: string | undefined, queue: string): void {
   if (tables.queues.schedules.counts.of(namespace) < schedulesMax) return
   const message = `queue ${queue}: a namespace has at most ${schedulesMax} schedules; remove unused ones with unschedule`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'schedules', size: schedulesMax + 1, limit: schedulesMax })
@@ -123,7 +123,7 @@ function admitSchedule({ tables }: Draft, namespace: string | undefined, queue: 
  * @param full The namespaces in which this command has searched in vain for completed jobs to evict.
  */
 function fire(
-  draft: Draft,
+  draft: StoreDraft,
   schedule: JobScheduleRecord,
   dueMs: number,
   full: Set<string | undefined>,
@@ -136,11 +136,11 @@ function fire(
   if (hasFired || isPurging || (last !== undefined && (!isFinished(last) || last.hold !== undefined)))
     return skip(draft, schedule)
   const more = { jobs: 1, bytes: id.length + group.length + data.length }
-  if (!full.has(namespace)) evict(draft, namespace, more)
+  if (!full.has(namespace)) evictCompletedJobs(draft, namespace, more)
   const record = tables.queues.record(queue)
   if (record === undefined || !hasQueueCapacity(tables, namespace, more)) return void full.add(namespace)
   const [seq, state] = [record.nextSeq, entryState(draft, queue, group, atMs)]
-  const fresh = { tries: untried, hold: undefined, result: '' }
+  const fresh = { tries: noAttempts, hold: undefined, result: '' }
   writeJob(draft, {
     queue,
     id,
@@ -160,7 +160,7 @@ function fire(
   return { ...rest, runs: schedule.runs + 1, lastJob: id }
 }
 
-function skip(draft: Draft, schedule: JobScheduleRecord): JobScheduleRecord {
+function skip(draft: StoreDraft, schedule: JobScheduleRecord): JobScheduleRecord {
   const [record, skipped] = [draft.tables.queues.record(schedule.queue), schedule.skipped + 1]
   if (record === undefined || !hasJobHistory(draft.tables)) return { ...schedule, skipped }
   writeQueue(draft, schedule.queue, { ...record, skipped: (record.skipped ?? 0) + 1 })
@@ -173,7 +173,7 @@ function delayed(schedule: JobScheduleRecord, dueMs: number, reason: 'full' | 't
 }
 
 /** The earliest span is forgotten first, because the clock is least likely to return there. */
-function withUsed({ timing, used, isAfterGap }: JobScheduleRecord, dueMs: number): readonly Span[] {
+function withUsed({ timing, used, isAfterGap }: JobScheduleRecord, dueMs: number): readonly ScheduleSpan[] {
   if (!('cron' in timing)) return used
   const current = isAfterGap ? undefined : used.at(-1)
   if (current !== undefined) return used.with(-1, [current[0], dueMs])

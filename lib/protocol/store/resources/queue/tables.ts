@@ -1,7 +1,7 @@
 /** The tables of queues and their jobs. Pure. */
 import type { JobScheduleRecord } from '../../../../model/apps/job-schedule.js'
 import { keyIn, namespaceOfKey } from '../../../../model/apps/lease.js'
-import { type JobRecord, jobKey, jobStates, type QueueRecord, type Reservation } from '../../../../model/apps/queue.js'
+import { type JobRecord, type JobReservation, jobKey, jobStates, type QueueRecord } from '../../../../model/apps/queue.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import { NamespaceCounter, type NamespaceCounts } from '../../collections/namespace-counter.js'
 import { SortedTable } from '../../collections/sorted-table.js'
@@ -101,7 +101,7 @@ export class QueueTables {
     return [...(this.#held.get(lease)?.turns.get(turn) ?? [])]
   }
   /** One for each expired lease that still has reserved jobs. */
-  reservations(): readonly Reservation[] {
+  reservations(): readonly JobReservation[] {
     return [...this.#reserved.values()].flatMap(([job]) => job?.tries.reservation ?? [])
   }
   /** In no fixed order. */
@@ -150,7 +150,7 @@ export class QueueTables {
     for (const observer of this.#observers) observer(queue, id, job, was)
   }
 
-  #reserve({ lease }: Reservation, job: JobRecord, action: 'add' | 'delete'): void {
+  #reserve({ lease }: JobReservation, job: JobRecord, action: 'add' | 'delete'): void {
     const jobs = this.#reserved.get(lease) ?? new Set()
     jobs[action](job)
     if (jobs.size === 0) this.#reserved.delete(lease)

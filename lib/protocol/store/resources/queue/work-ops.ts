@@ -6,24 +6,34 @@ import {
   asText,
   dataBytesMax,
   endOutcomes,
-  type Hold,
   isFailure,
   isRevoked,
+  type JobAttempts,
   type JobError,
+  type JobHold,
   type JobRecord,
   jobControlLevel,
-  type Tries,
 } from '../../../../model/apps/queue.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { leaseOf } from '../lease/ops.js'
 import { operationInNamespace } from '../namespace/operation.js'
-import { evict, hasQueueCapacity } from './capacity.js'
-import { moved, started, withoutLostTurn } from './job.js'
+import { evictCompletedJobs, hasQueueCapacity } from './capacity.js'
+import { withJobState, withNextAttempt, withoutLostTurn } from './job.js'
 import { keyChanges, tryToChangeKeys } from './key-changes.js'
-import { release } from './lost-jobs.js'
-import { type Counts, complete, endRevoked, fail, putBack, settle, withError, writeJob, writeQueue } from './moves.js'
-import { nextFor, startable } from './queries.js'
+import { releaseReservedJob } from './lost-jobs.js'
+import { countStartableJobs, nextFor } from './queries.js'
 import { withStarts } from './rate.js'
+import {
+  completeJob,
+  endRevoked,
+  failAttempt,
+  putBack,
+  type QueueTotalsDelta,
+  settleQueue,
+  withError,
+  writeJob,
+  writeQueue,
+} from './transitions.js'
 
 const end = object({
   id: string,
@@ -52,7 +62,7 @@ export const workOps = {
     (draft, { queue, lease, turn, ends, take, mayBlock, namespace }) => {
       const [{ queues }, key, held] = [draft.tables, keyIn(namespace, queue), leaseOf(draft, lease, namespace)]
       if (mayBlock && !held.mayBlock) draft.write({ kind: 'lease', key: lease, record: { ...held, mayBlock } })
-      const counts: Counts = {}
+      const counts: QueueTotalsDelta = {}
       for (const each of ends) {
         const job = queues.index(key).get(each.id)
         if (job?.hold?.lease === lease && job.hold.turn === each.turn) endAttempt(draft, job, each, namespace, counts)
@@ -77,7 +87,7 @@ export const workOps = {
         if (job === undefined) continue
         if (job.hold?.turn === each.turn && each.outcome === 'completed') endAttempt(draft, job, each, namespace, counts)
         else if (job.tries.lostTurn === each.turn) {
-          if (job.tries.reservation !== undefined) release(draft, job)
+          if (job.tries.reservation !== undefined) releaseReservedJob(draft, job)
           endLostAttempt(draft, draft.tables.queues.index(key).get(each.id) ?? job, each, namespace, counts)
         }
       }
@@ -86,66 +96,72 @@ export const workOps = {
   ),
 }
 
-function tidyAfter(draft: Draft, key: string, ends: number, namespace: string | undefined, counts: Counts): void {
+function tidyAfter(draft: StoreDraft, key: string, ends: number, namespace: string | undefined, counts: QueueTotalsDelta): void {
   if (ends === 0) return
-  settle(draft, key, 2 * ends, counts)
-  evict(draft, namespace, nothing)
+  settleQueue(draft, key, 2 * ends, counts)
+  evictCompletedJobs(draft, namespace, nothing)
 }
 
-function takeJobs(draft: Draft, key: string, take: number, hold: Hold, leaseMs: number): void {
+function takeJobs(draft: StoreDraft, key: string, take: number, hold: JobHold, leaseMs: number): void {
   const { queues } = draft.tables
-  const most = Math.min(take, startable(queues, key, draft.atMs))
+  const most = Math.min(take, countStartableJobs(queues, key, draft.atMs))
   let taken = 0
   // The response carries the data, so its size is bounded too.
   for (let bytes = 0; taken < most && bytes < dataBytesMax; taken++) {
     const job = nextFor(queues, key, hold.lease)
     if (job === undefined || (job.tries.leaseMsMin ?? 0) > leaseMs) break
     bytes += job.data.length
-    writeJob(draft, moved(job, 'active', draft.atMs, started(job.tries), hold))
+    writeJob(draft, withJobState(job, 'active', draft.atMs, withNextAttempt(job.tries), hold))
     // The group moves on, so a late success would commit out of order.
     const lost = job.group === '' ? undefined : queues.index(key).lostIn(job.group)
-    if (lost !== undefined) writeJob(draft, moved(lost, lost.state, lost.atMs, withoutLostTurn(lost.tries)))
+    if (lost !== undefined) writeJob(draft, withJobState(lost, lost.state, lost.atMs, withoutLostTurn(lost.tries)))
   }
   const record = queues.record(key)
   if (taken > 0 && record?.settings.rateMax !== undefined) writeQueue(draft, key, withStarts(record, draft.atMs, taken))
 }
 
-function endAttempt(draft: Draft, job: JobRecord, end: End, namespace: string | undefined, counts: Counts): void {
+function endAttempt(draft: StoreDraft, job: JobRecord, end: End, namespace: string | undefined, counts: QueueTotalsDelta): void {
   const { outcome } = end
   if (isRevoked(job)) endRevoked(draft, job)
   else if (outcome === 'released') putBack(draft, job, job.tries)
   else if (outcome === 'unstarted') putBack(draft, job, { ...job.tries, attempt: job.tries.attempt - 1 })
-  else if (outcome === 'final') fail(draft, job, triesWithError(draft, job, namespace, 'failed', end), 'final', counts)
-  else if (outcome !== 'completed') fail(draft, job, triesWithError(draft, job, namespace, outcome, end), 'retry', counts)
+  else if (outcome === 'final') failAttempt(draft, job, triesWithError(draft, job, namespace, 'failed', end), 'final', counts)
+  else if (outcome !== 'completed') failAttempt(draft, job, triesWithError(draft, job, namespace, outcome, end), 'retry', counts)
   else {
     const error = tryToComplete(draft, job, end, namespace, counts)
-    if (error !== undefined) fail(draft, job, triesWithError(draft, job, namespace, 'commit', { error }), 'retry', counts)
+    if (error !== undefined) failAttempt(draft, job, triesWithError(draft, job, namespace, 'commit', { error }), 'retry', counts)
   }
 }
 
 /** The outage may have caused a failure, so its error is kept, but only a final one ends the job. */
-function endLostAttempt(draft: Draft, job: JobRecord, end: End, namespace: string | undefined, counts: Counts): void {
+function endLostAttempt(
+  draft: StoreDraft,
+  job: JobRecord,
+  end: End,
+  namespace: string | undefined,
+  counts: QueueTotalsDelta,
+): void {
   const { outcome } = end
   if (outcome === 'completed') tryToComplete(draft, job, end, namespace, counts)
   if (!isFailure(end)) return
   const tries = withoutLostTurn(triesWithError(draft, job, namespace, outcome === 'timeout' ? outcome : 'failed', end))
-  if (outcome === 'final' && job.state !== 'dead') fail(draft, job, tries, 'final', counts)
-  else writeJob(draft, moved(job, job.state, job.atMs, tries))
+  if (outcome === 'final' && job.state !== 'dead') failAttempt(draft, job, tries, 'final', counts)
+  else writeJob(draft, withJobState(job, job.state, job.atMs, tries))
 }
 
 /** Returns why the commit was refused. */
 function tryToComplete(
-  draft: Draft,
+  draft: StoreDraft,
   job: JobRecord,
   end: End,
   namespace: string | undefined,
-  counts: Counts,
+  counts: QueueTotalsDelta,
 ): string | undefined {
   const { result, error, keys } = end
   const rejection = keys && tryToChangeKeys(draft, keys, namespace)
   if (rejection !== undefined) return rejection
   counts.completed = (counts.completed ?? 0) + 1
-  complete(
+  completeJob(
     draft,
     job,
     error === undefined ? job.tries : triesWithError(draft, job, namespace, 'result', end),
@@ -155,12 +171,12 @@ function tryToComplete(
 }
 
 function triesWithError(
-  draft: Draft,
+  draft: StoreDraft,
   job: JobRecord,
   namespace: string | undefined,
   reason: JobError['reason'],
   { error = '', stack }: Pick<End, 'error' | 'stack'>,
-): Tries {
+): JobAttempts {
   const { tables } = draft
   // An attempt must be able to end in a full store, so errors give way there.
   if (!hasQueueCapacity(tables, namespace, nothing))

@@ -2,7 +2,7 @@
 
 import { bytes, number, string } from '../../../../base/wire/decode.js'
 import { loginIdOf, type RegistryLogin } from '../../../../model/data/image.js'
-import { resealed, unsealed } from '../../backup-rule.js'
+import { resealRecord, unsealRecord } from '../../backup-rule.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { fields, plain, text } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
@@ -14,8 +14,8 @@ export const registries = defineResource({
       key: string,
       form: fields<RegistryLogin>({ id: text, username: text, sealed: plain(bytes), updatedAtMs: plain(number) }),
       backup: {
-        save: (login, saving) => unsealed(login, saving, `login to ${login.id}`, 'log in again (skein registry login)'),
-        restore: resealed,
+        save: (login, saving) => unsealRecord(login, saving, `login to ${login.id}`, 'log in again (skein registry login)'),
+        restore: resealRecord,
       },
     }),
   },

@@ -9,24 +9,24 @@ import { specsStoredBy } from '../../../../model/stacks/release.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { namespaceOf } from '../../../../model/tenants/namespace.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
-import type { Draft } from '../../draft.js'
-import type { View } from '../../view.js'
+import type { StoreDraft } from '../../draft.js'
+import type { StoreView } from '../../view.js'
 import { releasedSpecKey, releaseKey } from './rows.js'
 
-export function servicesOfStack(view: View, of: Pick<Release, 'namespace' | 'stack'>): readonly Service[] {
+export function servicesOfStack(view: StoreView, of: Pick<Release, 'namespace' | 'stack'>): readonly Service[] {
   return [...view.servicesIn(namespaceOf(of))]
     .filter(({ spec }) => spec.labels?.[stackLabel] === of.stack && !isOneOff(spec))
     .sort((a, b) => (a.spec.name < b.spec.name ? -1 : 1))
 }
 
 /** The release with the stack's present services. What differs from its last capture is added to its changes. */
-export function captured(draft: Draft, release: Release): Release {
+export function captureRelease(draft: StoreDraft, release: Release): Release {
   const { tables } = draft
   const uses = new Map<string, UsedDefinition>()
   const created: ReleaseChange[] = []
   const services = servicesOfStack(tables, release).map((service): ReleasedService => {
     const { spec, specVersion } = attemptedIn(release, service)
-    const { digest, sizeBytes } = measured(spec)
+    const { digest, sizeBytes } = measureSpec(spec)
     if (tables.releasedSpec(release, digest) === undefined)
       draft.write({ kind: 'releasedSpec', key: releasedSpecKey(release, digest), record: spec })
     for (const { kind, record } of definitionsOf(tables, service, specVersion)) {
@@ -40,7 +40,7 @@ export function captured(draft: Draft, release: Release): Release {
   return { ...release, services, uses: [...uses.values()], changes }
 }
 
-export function measured(spec: ServiceSpec): Pick<ReleasedService, 'digest' | 'sizeBytes'> {
+export function measureSpec(spec: ServiceSpec): Pick<ReleasedService, 'digest' | 'sizeBytes'> {
   const encoded = encode(spec)
   return { digest: createHash('sha256').update(encoded).digest('base64url').slice(0, 22), sizeBytes: encoded.length }
 }
@@ -52,7 +52,7 @@ function attemptedIn({ startedAtMs }: Release, service: Service): Pick<Service, 
   return isUndone && previous ? { spec: previous, specVersion: rollout.rollback.from } : service
 }
 
-function definitionsOf(view: View, { id, spec, namespace }: Service, specVersion: number) {
+function definitionsOf(view: StoreView, { id, spec, namespace }: Service, specVersion: number) {
   const { networks = [], secrets = [], configs = [] } = view.spec(id, specVersion)?.task ?? {}
   return [
     ...networks.map((use) => ({ kind: 'network', record: view.network(use.id) }) as const),
@@ -76,7 +76,7 @@ function changesOfServices(release: Release, now: readonly ReleasedService[]): r
 }
 
 /** Replaces the releases of one stack. `was` must be all of them. */
-export function writeReleases(draft: Draft, was: readonly Release[], now: readonly Release[]): void {
+export function writeReleases(draft: StoreDraft, was: readonly Release[], now: readonly Release[]): void {
   const stored = new Set(now.flatMap(specsStoredBy).map(({ digest }) => digest))
   for (const release of was.filter((each) => !now.includes(each))) {
     draft.write({ kind: 'release', key: releaseKey(release), record: undefined })

@@ -5,15 +5,15 @@ import { array, natural, optional, string } from '../../../../base/wire/decode.j
 import { levelOf } from '../../../../model/level.js'
 import { fencesLevel, type HandoverCapacity, type StackFence } from '../../../../model/stacks/release.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { servicesOfStack } from './capture.js'
 import { handoverCapacityAfter } from './handover-capacity.js'
-import { type OfStack, prefixOf } from './rows.js'
+import { prefixOf, type StackIdentity } from './rows.js'
 
-type Deploy = OfStack & { readonly place: number }
+type Deploy = StackIdentity & { readonly place: number }
 
 const ofWrite = { stack: string, namespace: optional(string), by: string }
 const ofDeploy = { ...ofWrite, place: natural }
@@ -39,7 +39,7 @@ export const fenceOps = {
     (draft, op) => {
       rejectOvertaken(draft.tables, op)
       if (op.release === undefined) return
-      if (draft.tables.releasesOf(op).at(-1)?.id !== op.release) throw displaced(draft.tables, op)
+      if (draft.tables.releasesOf(op).at(-1)?.id !== op.release) throw supersededDeployError(draft.tables, op)
       writeFence(draft, { ...op, writer: op.place, version: draft.version }, handoverCapacityAfter(draft, op))
     },
   ),
@@ -66,7 +66,7 @@ export const fenceOps = {
 }
 
 /** A removal, and a deploy by Docker's client or one of 0.5.0, have no place. They overtake every deploy that has begun. */
-export function overtakeAll(draft: Draft, write: OfStack & Pick<StackFence, 'by' | 'kind' | 'remembers'>): void {
+export function overtakeAll(draft: StoreDraft, write: StackIdentity & Pick<StackFence, 'by' | 'kind' | 'remembers'>): void {
   const { tables, version } = draft
   if (levelOf(tables.cluster) < fencesLevel) return
   // The new deploy may start the service that an overtaken rename has stopped.
@@ -75,20 +75,20 @@ export function overtakeAll(draft: Draft, write: OfStack & Pick<StackFence, 'by'
 }
 
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT with `overtakenBy` */
-export function rejectOvertaken(view: View, deploy: Deploy): void {
+export function rejectOvertaken(view: StoreView, deploy: Deploy): void {
   refuseUnknownPlace(view, deploy)
   const error = overtakingOf(view, deploy)
   if (error !== undefined) throw error
 }
 
 /** The error for a deploy that has been overtaken. */
-export function overtakingOf(view: View, deploy: Deploy): SkeinError | undefined {
+export function overtakingOf(view: StoreView, deploy: Deploy): SkeinError | undefined {
   const fence = view.stackFence(deploy)
   return fence !== undefined && fence.place > deploy.place ? overtaken('deploy', deploy.place, fence) : undefined
 }
 
 /** The error for a removal whose stack was deployed again. */
-export function overtakingOfRemoval(view: View, of: OfStack): SkeinError | undefined {
+export function overtakingOfRemoval(view: StoreView, of: StackIdentity): SkeinError | undefined {
   const [fence, release] = [view.stackFence(of), view.releasesOf(of).at(-1)]
   if (fence === undefined) return undefined
   if (fence.kind !== 'removal') return overtaken('removal', 0, fence)
@@ -108,15 +108,15 @@ function overtaken(loser: 'deploy' | 'removal', expected: number, fence: StackFe
 }
 
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy, earlier or later, has written after the version `since` */
-export function rejectOutdated(view: View, deploy: Deploy, since: number): void {
+export function rejectOutdated(view: StoreView, deploy: Deploy, since: number): void {
   const fence = view.stackFence(deploy)
   if (fence === undefined || fence.version <= since || fence.writer === deploy.place) return
   if (fence.writer > deploy.place) rejectOvertaken(view, deploy)
-  throw displaced(view, deploy)
+  throw supersededDeployError(view, deploy)
 }
 
 /** The rejection for a deploy whose release is no longer the newest. */
-export function displaced(view: View, of: OfStack): SkeinError {
+export function supersededDeployError(view: StoreView, of: StackIdentity): SkeinError {
   const [{ stack }, newest] = [of, view.releasesOf(of).at(-1)]
   const what =
     newest === undefined ? 'was removed' : `was deployed again, as release ${newest.number} by ${newest.by || 'another caller'}`
@@ -127,24 +127,24 @@ export function displaced(view: View, of: OfStack): SkeinError {
   })
 }
 
-export function endHandover(draft: Draft, of: OfStack): void {
+export function endHandover(draft: StoreDraft, of: StackIdentity): void {
   const fence = draft.tables.stackFence(of)
   if (fence?.room !== undefined) writeFence(draft, fence)
 }
 
-export function forgetFences(draft: Draft, fences: readonly StackFence[]): void {
+export function forgetFences(draft: StoreDraft, fences: readonly StackFence[]): void {
   for (const fence of fences) draft.write({ kind: 'stackFence', key: prefixOf(fence), record: undefined })
 }
 
 /** A place beyond the log's end would overtake deploys that have yet to begin. */
-function refuseUnknownPlace({ version }: View, { stack, place }: Deploy): void {
+function refuseUnknownPlace({ version }: StoreView, { stack, place }: Deploy): void {
   if (place <= version) return
   const message = `stack ${stack}: this cluster gave no deploy the place ${place}; deploy again`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'place', reason: 'changed' })
 }
 
 function writeFence(
-  draft: Draft,
+  draft: StoreDraft,
   { stack, namespace, place, by, writer, version, kind, isAnnounced, remembers }: Omit<StackFence, 'release'>,
   room?: HandoverCapacity,
 ): void {

@@ -2,20 +2,20 @@
 
 import { amountOf, ofKind } from '../../../../model/nodes/generic.js'
 import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
-import type { Amounts, HandoverCapacity } from '../../../../model/stacks/release.js'
-import type { Draft } from '../../draft.js'
-import type { View } from '../../view.js'
+import type { HandoverCapacity, ReservedAmounts } from '../../../../model/stacks/release.js'
+import type { StoreDraft } from '../../draft.js'
+import type { StoreView } from '../../view.js'
 import { quotaOf } from '../namespace/quotas.js'
 import { sharesOf } from '../task/task-counts.js'
-import type { OfStack } from './rows.js'
+import type { StackIdentity } from './rows.js'
 
 /** Counts from the deploy's last write. A longer time wastes the capacity of a dead deploy; a shorter one may end before a slow stop. */
 const retentionMs = 5 * 60_000
 
 /** The stack's capacity after a write of a deploy. */
 export function handoverCapacityAfter(
-  { tables, atMs }: Draft,
-  write: OfStack & { readonly place: number; readonly handover?: readonly string[] },
+  { tables, atMs }: StoreDraft,
+  write: StackIdentity & { readonly place: number; readonly handover?: readonly string[] },
 ): HandoverCapacity | undefined {
   const [{ namespace, handover }, { room, writer } = {}] = [write, tables.stackFence(write)]
   const untilMs = atMs + retentionMs
@@ -36,7 +36,13 @@ export function handoverCapacityAfter(
 }
 
 /** Adds the reservations of `count` tasks on the node. A negative count subtracts them, down to zero. */
-export function withTasks(view: View, amounts: Amounts, node: string, { task }: ResolvedServiceSpec, count: number): Amounts {
+export function withTasks(
+  view: StoreView,
+  amounts: ReservedAmounts,
+  node: string,
+  { task }: ResolvedServiceSpec,
+  count: number,
+): ReservedAmounts {
   const { cpuNanos, memoryBytes, generic = {} } = task.reserve
   const offered = view.node(node)?.description?.generic
   const kinds = Object.entries(generic).map(([kind, need]) => [`generic ${kind}`, amountOf(need, ofKind(offered, kind))] as const)
@@ -47,7 +53,7 @@ export function withTasks(view: View, amounts: Amounts, node: string, { task }: 
 }
 
 /** One failed rename after another must not pile up more capacity than the quota allows. */
-function isWithinBounds(view: View, namespace: string | undefined, { services, nodes }: HandoverCapacity): boolean {
+function isWithinBounds(view: StoreView, namespace: string | undefined, { services, nodes }: HandoverCapacity): boolean {
   const sum = (key: string): number => Object.values(nodes).reduce((total, amounts) => total + (amounts[key] ?? 0), 0)
   const uses = [
     ['cpus', sum('cpuNanos') / 1e9],

@@ -26,15 +26,15 @@ import {
 import { nextStep, submissionLevel } from '../../../../model/stacks/release-run.js'
 import { retainedServicesLevel } from '../../../../model/stacks/retained-service.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { quotaOf, rejectOverQuota, surgeFactor } from '../namespace/quotas.js'
 import { forgetRetainedServices } from '../retained-service/ops.js'
-import { captured, writeReleases } from './capture.js'
-import { displaced, endHandover, forgetFences, overtakeAll, rejectOutdated, rejectOvertaken } from './fence-ops.js'
+import { captureRelease, writeReleases } from './capture.js'
+import { endHandover, forgetFences, overtakeAll, rejectOutdated, rejectOvertaken, supersededDeployError } from './fence-ops.js'
 import { releaseBytesIn } from './queries.js'
-import type { OfStack } from './rows.js'
+import type { StackIdentity } from './rows.js'
 
 const ofStack = { stack: string, namespace: optional(string) }
 const verdict = object({
@@ -87,7 +87,7 @@ export const releaseOps = {
       const was = tables.releasesOf(head)
       const newest = was.at(-1)
       if (newest !== undefined && newest.version > since) throw changedMeanwhile(newest, since)
-      const found: Release = { ...captured(draft, { ...blank, stage: 'writing', outcome: 'under-way' }), changes: [] }
+      const found: Release = { ...captureRelease(draft, { ...blank, stage: 'writing', outcome: 'under-way' }), changes: [] }
       const closed: readonly Release[] = newest
         ? [...was.slice(0, -1), { ...asReplaced(stoppedWriting(draft, newest)), ...replaced }]
         : found.services.length > 0
@@ -122,7 +122,7 @@ export const releaseOps = {
       if (stage === 'writing' && place !== undefined) resume(draft, { ...of, place }, id)
       const was = draft.tables.releasesOf(of)
       const [own, newest] = [was.find((each) => each.id === id), was.at(-1)]
-      if (stage === 'writing' && (own === undefined || own !== newest)) throw displaced(draft.tables, of)
+      if (stage === 'writing' && (own === undefined || own !== newest)) throw supersededDeployError(draft.tables, of)
       if (own === undefined) return
       if (own === newest && verdict?.outcome === 'succeeded') endHandover(draft, of)
       const isMoved = own === newest && (stage === 'writing' || own.stage === 'writing')
@@ -176,14 +176,14 @@ export const releaseOps = {
 }
 
 /** Histories do not keep a namespace from being removed. They go with it. */
-export function forgetReleasesIn(draft: Draft, namespace: string): void {
+export function forgetReleasesIn(draft: StoreDraft, namespace: string): void {
   writeReleases(draft, [...draft.tables.releasesIn(namespace)], [])
   forgetFences(draft, [...draft.tables.stackFencesIn(namespace)])
   forgetRetainedServices(draft, [...draft.tables.retainedServicesIn(namespace)])
 }
 
 /** A deploy that opened a release and wrote nothing has overtaken nobody. The release that it closed becomes the newest again. */
-function resume(draft: Draft, deploy: OfStack & { readonly place: number }, id: string): void {
+function resume(draft: StoreDraft, deploy: StackIdentity & { readonly place: number }, id: string): void {
   rejectOvertaken(draft.tables, deploy)
   const was = draft.tables.releasesOf(deploy)
   const [own, newest] = [was.find((each) => each.id === id), was.at(-1)]
@@ -206,7 +206,7 @@ function isIndispensable(release: Release, all: readonly Release[]): boolean {
 
 /** At its quota a namespace loses its oldest releases. Returns the use before, and the growth with `comingBytes`. */
 export function writeWithEviction(
-  draft: Draft,
+  draft: StoreDraft,
   of: Pick<Release, 'namespace' | 'stack'>,
   was: readonly Release[],
   now: readonly Release[],
@@ -236,8 +236,8 @@ function asReplaced({ overlap: _, staged, ...release }: Release): Release {
   return { ...release, ...(staged && release.run && { staged }) }
 }
 
-function stoppedWriting(draft: Draft, release: Release): Release {
-  return release.stage === 'writing' ? { ...captured(draft, release), stage: 'partial' } : release
+function stoppedWriting(draft: StoreDraft, release: Release): Release {
+  return release.stage === 'writing' ? { ...captureRelease(draft, release), stage: 'partial' } : release
 }
 
 export function changedMeanwhile({ stack, number, by, version }: Release, expected: number): SkeinError {

@@ -6,11 +6,13 @@ import { type Release, specsStoredBy } from '../../../../model/stacks/release.js
 import { type FoundService, nextStep } from '../../../../model/stacks/release-run.js'
 import { withPin } from '../../../../model/stacks/retained-service.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
-import type { View } from '../../view.js'
-import type { OfStack } from './rows.js'
+import type { StoreView } from '../../view.js'
+import type { StackIdentity } from './rows.js'
 
 /** What a rollback or the next deploy of any stack may bring back, each spec once. The images and blobs that these specs name must be kept. */
-export function* releasedSpecs(view: View): Generator<{ readonly namespace: string | undefined; readonly spec: ServiceSpec }> {
+export function* releasedSpecs(
+  view: StoreView,
+): Generator<{ readonly namespace: string | undefined; readonly spec: ServiceSpec }> {
   const seen = new Set<ServiceSpec>()
   for (const release of view.releases())
     for (const { digest } of specsStoredBy(release)) {
@@ -26,7 +28,7 @@ export function* releasedSpecs(view: View): Generator<{ readonly namespace: stri
 }
 
 /** The newest release, if the leader still has steps of it to carry out. */
-export function unfinishedRelease(view: View, of: OfStack): Release | undefined {
+export function unfinishedRelease(view: StoreView, of: StackIdentity): Release | undefined {
   const newest = view.releasesOf(of).at(-1)
   const isOvertaken = (view.stackFence(of)?.place ?? 0) > (newest?.run?.place ?? 0)
   return nextStep(newest?.run) && !newest?.run?.isCancelled && !isOvertaken ? newest : undefined
@@ -36,7 +38,7 @@ export function unfinishedRelease(view: View, of: OfStack): Release | undefined 
 export const entryBytes = 128
 
 /** The use of the quota. A spec that several releases hold counts once. */
-export function releaseBytesIn(view: View, namespace: string): number {
+export function releaseBytesIn(view: StoreView, namespace: string): number {
   const specs = new Map<string, number>()
   let entries = 0
   for (const release of view.releasesIn(namespace)) {
@@ -52,7 +54,7 @@ export function releaseBytesIn(view: View, namespace: string): number {
 }
 
 /** A service as the planner of releases needs it. */
-export function foundIn(view: View, name: string, namespace: string | undefined): FoundService | undefined {
+export function foundIn(view: StoreView, name: string, namespace: string | undefined): FoundService | undefined {
   const service = view.serviceByName(name, namespace)
   if (service === undefined) return undefined
   const { id, version, specVersion, spec, rollout, served: { waiting = [], yielded = [] } = {} } = service

@@ -31,18 +31,18 @@ const releaseForm = openFields<Release>({
   scaled: texts,
 })
 
-export type OfStack = Pick<Release, 'namespace' | 'stack'>
+export type StackIdentity = Pick<Release, 'namespace' | 'stack'>
 
 /** The quotes keep one stack's prefix from matching another's keys, whatever the names are. */
-export function prefixOf(of: OfStack): string {
+export function prefixOf(of: StackIdentity): string {
   return `${namespaceOf(of)}/${JSON.stringify(of.stack)}/`
 }
 
-export function releaseKey(release: OfStack & Pick<Release, 'number'>): string {
+export function releaseKey(release: StackIdentity & Pick<Release, 'number'>): string {
   return `${prefixOf(release)}${String(release.number).padStart(12, '0')}`
 }
 
-export function releasedSpecKey(of: OfStack, digest: string): string {
+export function releasedSpecKey(of: StackIdentity, digest: string): string {
   return `${prefixOf(of)}${digest}`
 }
 
@@ -74,10 +74,10 @@ export const releases = defineResource({
       tables,
       view: {
         /** Oldest first. */
-        releasesOf: (of: OfStack): readonly Release[] => [...tables.release.valuesWithPrefix(prefixOf(of))],
+        releasesOf: (of: StackIdentity): readonly Release[] => [...tables.release.valuesWithPrefix(prefixOf(of))],
         releasesIn: (namespace = defaultNamespace): Iterable<Release> => tables.release.valuesWithPrefix(`${namespace}/`),
-        releasedSpec: (of: OfStack, digest: string) => tables.releasedSpec.get(releasedSpecKey(of, digest)),
-        stackFence: (of: OfStack) => tables.stackFence.get(prefixOf(of)),
+        releasedSpec: (of: StackIdentity, digest: string) => tables.releasedSpec.get(releasedSpecKey(of, digest)),
+        stackFence: (of: StackIdentity) => tables.stackFence.get(prefixOf(of)),
         stackFences: (): Iterable<StackFence> => tables.stackFence.values(),
         stackFencesIn: (namespace = defaultNamespace): Iterable<StackFence> =>
           tables.stackFence.valuesWithPrefix(`${namespace}/`),

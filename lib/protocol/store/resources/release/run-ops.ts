@@ -5,17 +5,17 @@ import { anything, array, natural, object, optional, type Reader, record, string
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import type { Note } from '../../../../model/stacks/note.js'
 import { type Release, releaseResultsLevel } from '../../../../model/stacks/release.js'
-import { nextStep, type ReleaseRun, type Step, withFailure } from '../../../../model/stacks/release-run.js'
-import type { Draft } from '../../draft.js'
+import { nextStep, type ReleaseRun, type ReleaseStep, withFailure } from '../../../../model/stacks/release-run.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
 import { userSpec } from '../service/forms.js'
-import { measured, writeReleases } from './capture.js'
-import { displaced } from './fence-ops.js'
+import { measureSpec, writeReleases } from './capture.js'
+import { supersededDeployError } from './fence-ops.js'
 import { writeWithEviction } from './ops.js'
-import { type OfStack, releasedSpecKey } from './rows.js'
+import { releasedSpecKey, type StackIdentity } from './rows.js'
 
-type Ref = OfStack & { readonly id: string }
+type Ref = StackIdentity & { readonly id: string }
 
 const ref = { stack: string, namespace: optional(string), id: string }
 const error = object({ code: string, message: string, detail: anything })
@@ -33,7 +33,7 @@ export const releaseRunOps = {
     const { services, inherited } = run.intent
     const specOf = (digest: string, id = ''): ServiceSpec => {
       const spec = tables.releasedSpec(op, digest) ?? tables.service(id)?.spec
-      if (spec === undefined || measured(spec).digest !== digest) throw displaced(tables, op)
+      if (spec === undefined || measureSpec(spec).digest !== digest) throw supersededDeployError(tables, op)
       return spec
     }
     const retained = [
@@ -65,7 +65,7 @@ export const releaseRunOps = {
       fields: {
         ...ref,
         failure: object({ at: natural, error, verdicts: array(object({ name: string, error: optional(error) })) }),
-        restoring: array(planned<Step>()),
+        restoring: array(planned<ReleaseStep>()),
       },
     },
     (draft, { failure, restoring, ...op }) => {
@@ -87,17 +87,18 @@ export const releaseRunOps = {
   }),
 }
 
-function find({ tables }: Draft, ref: Ref): Release | undefined {
+function find({ tables }: StoreDraft, ref: Ref): Release | undefined {
   return tables.releasesOf(ref).find(({ id }) => id === ref.id)
 }
 
-function unsubmitted({ tables }: Draft, ref: Ref): Release {
+function unsubmitted({ tables }: StoreDraft, ref: Ref): Release {
   const newest = tables.releasesOf(ref).at(-1)
-  if (newest?.id !== ref.id || newest.run !== undefined || newest.outcome !== 'under-way') throw displaced(tables, ref)
+  if (newest?.id !== ref.id || newest.run !== undefined || newest.outcome !== 'under-way')
+    throw supersededDeployError(tables, ref)
   return newest
 }
 
-function atStep(draft: Draft, ref: Ref, at: number): Release & { readonly run: ReleaseRun } {
+function atStep(draft: StoreDraft, ref: Ref, at: number): Release & { readonly run: ReleaseRun } {
   const release = find(draft, ref)
   if (release?.run?.results.length === at) return { ...release, run: release.run }
   const message = `the release of stack ${ref.stack} is no longer at step ${at}`
@@ -111,10 +112,10 @@ function rejectAfterStop({ stoppedService, failure }: ReleaseRun): void {
   throw new SkeinError('ERR_SKEIN_ABORTED', message, { what: 'stacks.deploy' })
 }
 
-function withStaged(draft: Draft, release: Release, specs: readonly ServiceSpec[]): Release {
+function withStaged(draft: StoreDraft, release: Release, specs: readonly ServiceSpec[]): Release {
   const staged = new Map(release.staged?.map((each) => [each.digest, each]))
   for (const spec of specs) {
-    const { digest, sizeBytes } = measured(spec)
+    const { digest, sizeBytes } = measureSpec(spec)
     staged.set(digest, { name: spec.name, digest, sizeBytes })
     if (draft.tables.releasedSpec(release, digest) === undefined)
       draft.write({ kind: 'releasedSpec', key: releasedSpecKey(release, digest), record: spec })
@@ -122,7 +123,7 @@ function withStaged(draft: Draft, release: Release, specs: readonly ServiceSpec[
   return { ...release, staged: [...staged.values()] }
 }
 
-export function replaceRelease(draft: Draft, release: Release): void {
+export function replaceRelease(draft: StoreDraft, release: Release): void {
   const was = draft.tables.releasesOf(release)
   writeReleases(
     draft,
@@ -131,7 +132,7 @@ export function replaceRelease(draft: Draft, release: Release): void {
   )
 }
 
-function writeWithinQuota(draft: Draft, newest: Release): void {
+function writeWithinQuota(draft: StoreDraft, newest: Release): void {
   const was = draft.tables.releasesOf(newest)
   const growth = writeWithEviction(draft, newest, was, was.with(-1, newest), 0)
   rejectOverQuota(draft.tables, newest.namespace, 'releaseBytes', { subject: `the history of stack ${newest.stack}`, ...growth })

@@ -2,17 +2,17 @@
 
 import { anything, array, boolean, integer, natural, string } from '../../../../base/wire/decode.js'
 import { type NumberedId, numberedId } from '../../../../model/apps/put-run.js'
-import type { Outcome } from '../../../../model/command.js'
+import type { CommandOutcome } from '../../../../model/command.js'
 import { counts, type Form, fields, maybe, plain, text } from '../../forms.js'
 import { defineResource, kindOfRow, type RowOf } from '../../resource.js'
-import { type AppliedRequest, Runs } from './runs.js'
+import { type AppliedRequest, PutRunIndex } from './runs.js'
 
 /** The number of recent outcomes kept. A retry within this many commands is not applied twice. */
 export const requestsRetained = 32_768
 
 export const fingerprintsLevel = 7
 
-const outcomeForm: Form<Outcome> = {
+const outcomeForm: Form<CommandOutcome> = {
   pack: (outcome) => {
     if (!outcome.ok) return [outcome.code, outcome.message, outcome.detail ?? null]
     return outcome.result === undefined ? [outcome.version] : [outcome.version, outcome.result]
@@ -36,7 +36,7 @@ export const requests = defineResource({
   open() {
     const ring: (AppliedRequest | undefined)[] = []
     const byId = new Map<string, AppliedRequest>()
-    const runs = new Runs()
+    const runs = new PutRunIndex()
     return {
       tables: {
         request: {
@@ -54,7 +54,7 @@ export const requests = defineResource({
       },
       view: {
         /** The outcome of this request, if its id is among the last `requestsRetained`. A rejection if another request used the id. */
-        outcomeOf(requestId: string, fingerprints?: readonly number[]): Outcome | undefined {
+        outcomeOf(requestId: string, fingerprints?: readonly number[]): CommandOutcome | undefined {
           const first = byId.get(requestId) ?? runs.find(requestId)
           return first === undefined || isRetryOf(first, fingerprints?.[0]) ? first?.outcome : reusedId(requestId)
         },
@@ -74,7 +74,7 @@ function isRetryOf({ fingerprints }: AppliedRequest, fingerprint: number | undef
   return fingerprints === undefined || fingerprint === undefined || fingerprints.includes(fingerprint)
 }
 
-function reusedId(requestId: string): Outcome {
+function reusedId(requestId: string): CommandOutcome {
   const message = 'this requestId belongs to a different call, with another method or target; nothing was changed; use a new id'
   return { ok: false, code: 'ERR_SKEIN_INVALID_OPTION', message, detail: { option: 'requestId', got: requestId } }
 }

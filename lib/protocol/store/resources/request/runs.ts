@@ -1,19 +1,19 @@
 /** Finds a put among the rows that stand for a run. */
 
 import { type NumberedId, readNumberedId } from '../../../../model/apps/put-run.js'
-import type { Outcome } from '../../../../model/command.js'
+import type { CommandOutcome } from '../../../../model/command.js'
 
 /** A recently applied command and its outcome. */
 export interface AppliedRequest {
   readonly id: string
-  readonly outcome: Outcome
+  readonly outcome: CommandOutcome
   /** See `CommandHead.fingerprints`. */
   readonly fingerprints?: readonly number[] | undefined
   /** The row stands for a run of puts with consecutive ids and versions, one for each fingerprint. */
   readonly isRun?: boolean | undefined
 }
 
-export class Runs {
+export class PutRunIndex {
   /** By prefix, then by the number of the first put. */
   readonly #rows = new Map<string, Map<number, AppliedRequest>>()
 

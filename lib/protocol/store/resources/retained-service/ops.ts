@@ -13,7 +13,7 @@ import {
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { modeLabels } from '../../../../model/stacks/stack-mode.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
@@ -48,7 +48,7 @@ export const retainedServiceOps = {
 }
 
 /** Called when a service is removed. Keeps its spec if the same command has passed the fence of a removal that remembers. */
-export function keepRemoved(draft: Draft, service: Service): void {
+export function keepRemoved(draft: StoreDraft, service: Service): void {
   const ref = refOf(service)
   const fence = draft.tables.stackFence(ref)
   if (!fence?.remembers || fence.version !== draft.version) return
@@ -60,12 +60,12 @@ export function keepRemoved(draft: Draft, service: Service): void {
 }
 
 /** Called when a service is created. */
-export function forgetRemoved(draft: Draft, service: Service): void {
+export function forgetRemoved(draft: StoreDraft, service: Service): void {
   const retained = draft.tables.keptService(refOf(service))
   if (retained?.removed !== undefined) write(draft, { ...retained, removed: undefined })
 }
 
-export function forgetRetainedServices(draft: Draft, all: readonly RetainedService[]): void {
+export function forgetRetainedServices(draft: StoreDraft, all: readonly RetainedService[]): void {
   for (const each of all) draft.write({ kind: 'keptService', key: retainedServiceKey(each), record: undefined })
 }
 
@@ -73,7 +73,7 @@ function refOf({ spec, namespace }: Service): Ref {
   return { stack: spec.labels?.[stackLabel] ?? '', ...inNamespace(namespace), name: spec.name }
 }
 
-function write(draft: Draft, retained: Omit<RetainedService, 'version' | 'sizeBytes'>): void {
+function write(draft: StoreDraft, retained: Omit<RetainedService, 'version' | 'sizeBytes'>): void {
   const was = draft.tables.keptService(retained)
   const sizeBytes = encode([retained.stack, retained.name, retained.removed ?? null, retained.prepared ?? null]).length
   const record = (retained.removed ?? retained.prepared) && { ...retained, version: draft.version, sizeBytes }

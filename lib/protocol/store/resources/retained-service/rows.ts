@@ -8,10 +8,10 @@ import { unchanged, withRaisedVersion } from '../../backup-rule.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { count, maybe, openFields, text } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
-import { type OfStack, prefixOf } from '../release/rows.js'
+import { prefixOf, type StackIdentity } from '../release/rows.js'
 import { userSpec } from '../service/forms.js'
 
-export function retainedServiceKey(of: OfStack & { readonly name: string }): string {
+export function retainedServiceKey(of: StackIdentity & { readonly name: string }): string {
   return `${prefixOf(of)}${of.name}`
 }
 
@@ -33,8 +33,8 @@ export const keptServices = defineResource({
     return {
       tables: { keptService },
       view: {
-        keptService: (of: OfStack & { readonly name: string }) => keptService.get(retainedServiceKey(of)),
-        retainedServicesOf: (of: OfStack): readonly RetainedService[] => [...keptService.valuesWithPrefix(prefixOf(of))],
+        keptService: (of: StackIdentity & { readonly name: string }) => keptService.get(retainedServiceKey(of)),
+        retainedServicesOf: (of: StackIdentity): readonly RetainedService[] => [...keptService.valuesWithPrefix(prefixOf(of))],
         retainedServicesIn: (namespace = defaultNamespace): Iterable<RetainedService> =>
           keptService.valuesWithPrefix(`${namespace}/`),
         retainedServices: (): Iterable<RetainedService> => keptService.values(),

@@ -3,13 +3,19 @@
 import { assert } from '../../../../base/assert.js'
 import { SkeinError } from '../../../../base/errors.js'
 import { string } from '../../../../base/wire/decode.js'
-import { allocate, type Block, blockIndexOf, blocksToWithdraw, isActive } from '../../../../model/routed/allocate.js'
+import {
+  type AddressBlock,
+  allocateAddress,
+  blockIndexOf,
+  blocksToWithdraw,
+  isActive,
+} from '../../../../model/routed/allocate.js'
 import { routedLevel } from '../../../../model/routed/network.js'
 import type { RoutedNode } from '../../../../model/routed/plan.js'
 import type { Task } from '../../../../model/tasks/task.js'
 import type { RoutedNetwork } from '../../../../model/traffic/network.js'
 import { formatIPv4, subnetOf } from '../../../../model/traffic/subnet.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { addressSpaceOf, routedNetworksOf, unconfirmedNodes } from './queries.js'
 import { blockKey, leaseKey, routedReport } from './rows.js'
@@ -38,17 +44,19 @@ export const routedOps = {
 }
 
 /** False if the node lacks an address on one of the task's routed networks. */
-export function canClaimAddresses({ tables }: Draft, task: Task, node: string): boolean {
-  return networksOfTask(tables, task).every((network) => allocate(addressSpaceOf(tables, network), node, task) !== undefined)
+export function canClaimAddresses({ tables }: StoreDraft, task: Task, node: string): boolean {
+  return networksOfTask(tables, task).every(
+    (network) => allocateAddress(addressSpaceOf(tables, network), node, task) !== undefined,
+  )
 }
 
 /** Returns the task with its addresses. Call `canClaimAddresses` first. */
-export function claimAddresses(draft: Draft, task: Task, node: string): Task {
+export function claimAddresses(draft: StoreDraft, task: Task, node: string): Task {
   const networks = networksOfTask(draft.tables, task)
   if (networks.length === 0) return task
   const addresses: Record<string, string> = {}
   for (const network of networks) {
-    const allocation = allocate(addressSpaceOf(draft.tables, network), node, task)
+    const allocation = allocateAddress(addressSpaceOf(draft.tables, network), node, task)
     assert(allocation !== undefined, 'an address is claimed only where one is free')
     const { address, newBlock } = allocation
     if (newBlock !== undefined) grant(draft, { network: network.id, subnet: network.routedSubnet, index: newBlock, node })
@@ -64,7 +72,7 @@ export function claimAddresses(draft: Draft, task: Task, node: string): Task {
  * Call once, when the task ends. Its container may outlive it, but only the same node can get the address again, and that node
  * starts no container until the address is free.
  */
-export function releaseAddresses(draft: Draft, { node = '', service, slot, addresses = {} }: Task): void {
+export function releaseAddresses(draft: StoreDraft, { node = '', service, slot, addresses = {} }: Task): void {
   for (const [id, address] of Object.entries(addresses)) {
     const network = draft.tables.routedNetwork(id)
     if (network === undefined) continue
@@ -75,12 +83,12 @@ export function releaseAddresses(draft: Draft, { node = '', service, slot, addre
 }
 
 /** Call after a routed network's record was deleted. */
-export function withdrawNetwork(draft: Draft, network: string): void {
+export function withdrawNetwork(draft: StoreDraft, network: string): void {
   withdrawAll(draft, draft.tables.routedBlocks(network))
 }
 
 /** Call after a node's record was deleted. The other nodes then drop its WireGuard key. */
-export function withdrawNode(draft: Draft, node: string): void {
+export function withdrawNode(draft: StoreDraft, node: string): void {
   if (draft.tables.routedNode(node) !== undefined) draft.write({ kind: 'routedNode', key: node, record: undefined })
   withdrawAll(
     draft,
@@ -89,16 +97,16 @@ export function withdrawNode(draft: Draft, node: string): void {
 }
 
 /** The surviving manager may lack the last allocations. See `AddressSpace.isFrozen`. */
-export function freezeBlocks(draft: Draft): void {
+export function freezeBlocks(draft: StoreDraft): void {
   for (const record of draft.tables.routedNodes()) writeNode(draft, { ...record, recoveredAt: draft.version })
 }
 
-function networksOfTask(tables: Draft['tables'], { service, specVersion }: Task): readonly RoutedNetwork[] {
+function networksOfTask(tables: StoreDraft['tables'], { service, specVersion }: Task): readonly RoutedNetwork[] {
   return routedNetworksOf(tables, tables.hasRoutedNetworks ? tables.spec(service, specVersion)?.task : undefined)
 }
 
 /** WireGuard identifies a peer by its key, so a second node with that key would take over the first node's traffic. */
-function rejectDuplicateKey({ tables }: Draft, node: string, publicKey: string): void {
+function rejectDuplicateKey({ tables }: StoreDraft, node: string, publicKey: string): void {
   const owner = tables.routedNodes().find((other) => other.node !== node && other.report.publicKey === publicKey)
   if (owner === undefined) return
   const name = tables.node(owner.node)?.name ?? owner.node
@@ -107,7 +115,7 @@ function rejectDuplicateKey({ tables }: Draft, node: string, publicKey: string):
 }
 
 /** Call before the node's report changes. If that ends an outage, both of its nodes then have the time of its end. */
-function recordOutages(draft: Draft, node: string): void {
+function recordOutages(draft: StoreDraft, node: string): void {
   const { tables, atMs } = draft
   for (const { id: network } of tables.routedNetworks()) {
     const pairs = brokenTunnelsOf(tables, network).map(({ nodes }) => nodes.map(({ id }) => id))
@@ -118,21 +126,21 @@ function recordOutages(draft: Draft, node: string): void {
   }
 }
 
-function writeNode(draft: Draft, record: RoutedNode): void {
+function writeNode(draft: StoreDraft, record: RoutedNode): void {
   draft.write({ kind: 'routedNode', key: record.node, record })
 }
 
-function grant(draft: Draft, block: Block): void {
+function grant(draft: StoreDraft, block: AddressBlock): void {
   const was = draft.tables.routedBlocks(block.network).find(({ index }) => index === block.index)
   if (was !== undefined && was.node !== block.node) forgetAddresses(draft, was)
   draft.write({ kind: 'routedBlock', key: blockKey(block), record: block })
 }
 
-function withdrawEmptyBlocks(draft: Draft, network: RoutedNetwork): void {
+function withdrawEmptyBlocks(draft: StoreDraft, network: RoutedNetwork): void {
   for (const block of blocksToWithdraw(addressSpaceOf(draft.tables, network))) withdraw(draft, block)
 }
 
-function withdrawAll(draft: Draft, blocks: readonly Block[]): void {
+function withdrawAll(draft: StoreDraft, blocks: readonly AddressBlock[]): void {
   for (const block of blocks) {
     forgetAddresses(draft, block)
     if (isActive(block)) withdraw(draft, block)
@@ -140,18 +148,18 @@ function withdrawAll(draft: Draft, blocks: readonly Block[]): void {
   forgetRemovedNetworks(draft)
 }
 
-function withdraw(draft: Draft, block: Block): void {
+function withdraw(draft: StoreDraft, block: AddressBlock): void {
   draft.write({ kind: 'routedBlock', key: blockKey(block), record: { ...block, withdrawnAt: draft.version } })
 }
 
-function forgetAddresses(draft: Draft, { network, subnet, node, index }: Block): void {
+function forgetAddresses(draft: StoreDraft, { network, subnet, node, index }: AddressBlock): void {
   for (const lease of draft.tables.routedAddresses(network, node))
     if (blockIndexOf(subnetOf(subnet), lease.address) === index)
       draft.write({ kind: 'routedAddress', key: leaseKey(lease), record: undefined })
 }
 
 /** Frees the subnet of a removed network once its nodes have confirmed. The last network takes the nodes' reports with it. */
-function forgetRemovedNetworks(draft: Draft): void {
+function forgetRemovedNetworks(draft: StoreDraft): void {
   const { tables } = draft
   for (const network of new Set(tables.routedBlocks().map((block) => block.network))) {
     const blocks = tables.network(network) === undefined ? tables.routedBlocks(network) : []

@@ -5,20 +5,20 @@ import { nodeLevelOf } from '../../../../model/level.js'
 import { isContainer } from '../../../../model/nodes/driver-abilities.js'
 import { engineDriverOf } from '../../../../model/nodes/driver-status.js'
 import type { Node } from '../../../../model/nodes/node.js'
-import { type AddressSpace, type Block, blockCountOf, blockSizeOf, capacityOf } from '../../../../model/routed/allocate.js'
+import { type AddressBlock, type AddressSpace, blockCountOf, blockSizeOf, capacityOf } from '../../../../model/routed/allocate.js'
 import { routedLevel } from '../../../../model/routed/network.js'
 import type { RoutedNode } from '../../../../model/routed/plan.js'
 import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
 import type { RoutedNetwork } from '../../../../model/traffic/network.js'
 import { subnetOf } from '../../../../model/traffic/subnet.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 
 type Template = ResolvedServiceSpec['task']
 
 const none: readonly RoutedNetwork[] = []
 
 /** The routed networks on which a task gets an address. Processes and containers in the host's network get none. */
-export function routedNetworksOf(view: View, task: Template | undefined): readonly RoutedNetwork[] {
+export function routedNetworksOf(view: StoreView, task: Template | undefined): readonly RoutedNetwork[] {
   if (!view.hasRoutedNetworks || task === undefined) return none
   if (!isContainer(task) || task.container?.networkMode !== undefined) return none
   return task.networks.flatMap(({ id }) => view.routedNetwork(id) ?? [])
@@ -29,7 +29,7 @@ export function takesRoutedPlan(node: Node): boolean {
   return nodeLevelOf(node) >= routedLevel && engineDriverOf(node) !== undefined
 }
 
-export function addressSpaceOf(view: View, { id, routedSubnet }: RoutedNetwork): AddressSpace {
+export function addressSpaceOf(view: StoreView, { id, routedSubnet }: RoutedNetwork): AddressSpace {
   const blocks = view.routedBlocks(id)
   return {
     subnet: subnetOf(routedSubnet),
@@ -41,7 +41,7 @@ export function addressSpaceOf(view: View, { id, routedSubnet }: RoutedNetwork):
 }
 
 /** The names of the nodes that may still have routes to withdrawn blocks of one network. */
-export function unconfirmedNodes(view: View, blocks: readonly Block[]): readonly string[] {
+export function unconfirmedNodes(view: StoreView, blocks: readonly AddressBlock[]): readonly string[] {
   const revision = lastWithdrawal(blocks)
   return namesOf(
     view,
@@ -49,12 +49,12 @@ export function unconfirmedNodes(view: View, blocks: readonly Block[]): readonly
   )
 }
 
-export function lastWithdrawal(blocks: readonly Block[]): number {
+export function lastWithdrawal(blocks: readonly AddressBlock[]): number {
   return blocks.reduce((last, { withdrawnAt = 0 }) => Math.max(last, withdrawnAt), 0)
 }
 
 /** Why the node cannot run containers on the network, with a hint. Undefined if it can. */
-export function routingBlocker(view: View, node: Node, network: RoutedNetwork): string | undefined {
+export function routingBlocker(view: StoreView, node: Node, network: RoutedNetwork): string | undefined {
   if (nodeLevelOf(node) < routedLevel) return `it needs skein ${firstReleaseOf(routedLevel)} or later; upgrade the node`
   if (engineDriverOf(node) === undefined) return 'it needs a Docker engine'
   const report = view.routedNode(node.id)?.report
@@ -67,16 +67,16 @@ export function routingBlocker(view: View, node: Node, network: RoutedNetwork): 
  * assign too many tasks. `tasks.assign` skips those, and the next plan finds their node full.
  */
 export class RoutedPlacement {
-  readonly #view: View
+  readonly #view: StoreView
   readonly #networks: readonly (readonly [RoutedNetwork, AddressSpace])[]
 
   /** Undefined if the tasks need no routed address. */
-  static of(view: View, task: Template): RoutedPlacement | undefined {
+  static of(view: StoreView, task: Template): RoutedPlacement | undefined {
     const networks = routedNetworksOf(view, task)
     return networks.length === 0 ? undefined : new RoutedPlacement(view, networks)
   }
 
-  private constructor(view: View, networks: readonly RoutedNetwork[]) {
+  private constructor(view: StoreView, networks: readonly RoutedNetwork[]) {
     this.#view = view
     this.#networks = networks.map((network) => [network, addressSpaceOf(view, network)])
   }
@@ -93,7 +93,7 @@ export class RoutedPlacement {
   }
 }
 
-function exhaustionReason(view: View, { routedSubnet }: RoutedNetwork, { subnet, blocks, isFrozen }: AddressSpace): string {
+function exhaustionReason(view: StoreView, { routedSubnet }: RoutedNetwork, { subnet, blocks, isFrozen }: AddressSpace): string {
   const awaited = isFrozen ? namesOf(view, view.routedNodes().filter(awaitsRecovery)) : unconfirmedNodes(view, blocks)
   if (awaited.length > 0) return awaitedNodesText(awaited)
   const size = `${blockCountOf(subnet)} blocks of ${blockSizeOf(subnet)} addresses`
@@ -105,7 +105,7 @@ export function awaitedNodesText(names: readonly string[]): string {
 }
 
 /** Only the nodes that have or had a block of a network receive its routes. */
-function membersOf(view: View, blocks: readonly Block[]): readonly RoutedNode[] {
+function membersOf(view: StoreView, blocks: readonly AddressBlock[]): readonly RoutedNode[] {
   return [...new Set(blocks.map(({ node }) => node))].flatMap((node) => view.routedNode(node) ?? [])
 }
 
@@ -113,6 +113,6 @@ function awaitsRecovery({ report, recoveredAt = 0 }: RoutedNode): boolean {
   return report.confirmed < recoveredAt
 }
 
-function namesOf(view: View, members: readonly RoutedNode[]): readonly string[] {
+function namesOf(view: StoreView, members: readonly RoutedNode[]): readonly string[] {
   return members.map(({ node }) => view.node(node)?.name ?? node)
 }

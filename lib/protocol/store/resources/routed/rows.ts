@@ -4,7 +4,7 @@
  */
 
 import { array, natural, object, string } from '../../../../base/wire/decode.js'
-import type { AddressLease, Block } from '../../../../model/routed/allocate.js'
+import type { AddressBlock, AddressLease } from '../../../../model/routed/allocate.js'
 import type { RoutedNode, RoutedReport } from '../../../../model/routed/plan.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { count, openFields, plain, text } from '../../forms.js'
@@ -19,7 +19,7 @@ export const routedReport = object({
   confirmed: natural,
 })
 
-export function blockKey({ network, index }: Pick<Block, 'network' | 'index'>): string {
+export function blockKey({ network, index }: Pick<AddressBlock, 'network' | 'index'>): string {
   return `${network} ${index}`
 }
 
@@ -38,7 +38,7 @@ export const routed = defineResource({
     routedBlock: kindOfRow({
       code: 46,
       key: string,
-      form: openFields<Block>({ network: text, subnet: text, index: count, node: text }),
+      form: openFields<AddressBlock>({ network: text, subnet: text, index: count, node: text }),
       backup: 'dropped',
     }),
     routedAddress: kindOfRow({
@@ -50,7 +50,7 @@ export const routed = defineResource({
   },
   open() {
     const routedNode = new SortedTable<RoutedNode>()
-    const routedBlock = new SortedTable<Block>()
+    const routedBlock = new SortedTable<AddressBlock>()
     const routedAddress = new SortedTable<AddressLease>()
     return {
       tables: { routedNode, routedBlock, routedAddress },
@@ -58,7 +58,7 @@ export const routed = defineResource({
         routedNode: (node: string) => routedNode.get(node),
         routedNodes: (): readonly RoutedNode[] => [...routedNode.values()],
         /** Includes withdrawn blocks. Without `network`, those of all networks. */
-        routedBlocks: (network?: string): readonly Block[] => [
+        routedBlocks: (network?: string): readonly AddressBlock[] => [
           ...routedBlock.valuesWithPrefix(network === undefined ? '' : `${network} `),
         ],
         /** Includes released addresses. */

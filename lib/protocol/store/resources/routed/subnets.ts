@@ -3,12 +3,12 @@
 import { SkeinError } from '../../../../base/errors.js'
 import type { UsedRange } from '../../../../model/routed/network.js'
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
-import { overlaps, subnetOf } from '../../../../model/traffic/subnet.js'
-import type { View } from '../../view.js'
+import { subnetOf, subnetsOverlap } from '../../../../model/traffic/subnet.js'
+import type { StoreView } from '../../view.js'
 import { awaitedNodesText, unconfirmedNodes } from './queries.js'
 
 /** The ranges that a new routed network must avoid. */
-export function rangesOfNetworks(view: View): readonly UsedRange[] {
+export function rangesOfNetworks(view: StoreView): readonly UsedRange[] {
   const present = [...view.networks()].flatMap((network) => {
     const subnet = network.routedSubnet ?? network.engine?.subnet
     return subnet === undefined ? [] : { subnet, user: `the network ${qualifiedName(network, network.name)}` }
@@ -16,7 +16,7 @@ export function rangesOfNetworks(view: View): readonly UsedRange[] {
   return [...present, ...rangesOfRemovedNetworks(view)]
 }
 
-export function rangesOfRemovedNetworks(view: View): readonly UsedRange[] {
+export function rangesOfRemovedNetworks(view: StoreView): readonly UsedRange[] {
   const blocks = view.routedBlocks().filter(({ network }) => view.network(network) === undefined)
   return Array.from(new Map(blocks.map(({ network, subnet }) => [network, subnet])), ([network, subnet]) => ({
     subnet,
@@ -26,7 +26,7 @@ export function rangesOfRemovedNetworks(view: View): readonly UsedRange[] {
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export function rejectOverlap(name: string, subnet: string, used: readonly UsedRange[]): void {
-  const clash = used.find((range) => overlaps(subnetOf(range.subnet), subnetOf(subnet)))
+  const clash = used.find((range) => subnetsOverlap(subnetOf(range.subnet), subnetOf(subnet)))
   if (clash === undefined) return
   const message = `network ${name}: the subnet ${subnet} overlaps ${clash.subnet}, which is used by ${clash.user}; choose another subnet, or leave it out`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'subnet', reason: 'in-use', name })

@@ -4,7 +4,7 @@ import type { Node } from '../../../../model/nodes/node.js'
 import { isActive, isInUse } from '../../../../model/routed/allocate.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { isTerminal, type Task } from '../../../../model/tasks/task.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { routedNetworksOf } from './queries.js'
 
 export interface BrokenTunnel {
@@ -18,7 +18,7 @@ export interface BrokenTunnel {
  * The broken tunnels between ready nodes that run tasks on the network. A node that is down is reported as that.
  * @param ended A node that counts as running a task, because its task has just ended.
  */
-export function brokenTunnelsOf(view: View, network: string, ended?: string): readonly BrokenTunnel[] {
+export function brokenTunnelsOf(view: StoreView, network: string, ended?: string): readonly BrokenTunnel[] {
   const member = (id: string): Node | undefined => {
     const node = view.node(id)
     return node?.state === 'ready' && (id === ended || view.routedAddresses(network, id).some(isInUse)) ? node : undefined
@@ -40,7 +40,7 @@ export function brokenTunnelsOf(view: View, network: string, ended?: string): re
 }
 
 /** Why the service's tasks may not reach others on one of its routed networks. Undefined if nothing is wrong. */
-export function networkProblemOf(view: View, { id, specVersion }: Service): string | undefined {
+export function networkProblemOf(view: StoreView, { id, specVersion }: Service): string | undefined {
   if (!view.hasRoutedNetworks) return undefined
   for (const network of routedNetworksOf(view, view.spec(id, specVersion)?.task)) {
     const [tunnel] = brokenTunnelsOf(view, network.id)
@@ -52,12 +52,12 @@ export function networkProblemOf(view: View, { id, specVersion }: Service): stri
 }
 
 /** True if one of the service's tasks is at an end of a broken tunnel. Other nodes' tunnels do not affect its rollouts. */
-export function isCutOff(view: View, service: Service): boolean {
+export function isCutOff(view: StoreView, service: Service): boolean {
   return cutOffNodesOf(view, service).size > 0
 }
 
 /** The nodes on which a task of the service is at an end of a broken tunnel. */
-export function cutOffNodesOf(view: View, service: Service): ReadonlySet<string> {
+export function cutOffNodesOf(view: StoreView, service: Service): ReadonlySet<string> {
   if (networkProblemOf(view, service) === undefined) return new Set()
   // Tasks on the same node and networks have the same tunnels.
   const samples = new Map<string, Task>()
@@ -67,7 +67,7 @@ export function cutOffNodesOf(view: View, service: Service): ReadonlySet<string>
 }
 
 /** The leader's time when the last outage of the task's own tunnels ended. Infinite while one lasts, and 0 if there was none. */
-export function networkOutageEndMs(view: View, task: Task): number {
+export function networkOutageEndMs(view: StoreView, task: Task): number {
   if (task.addresses === undefined) return 0
   if (hasBrokenTunnel(view, task)) return Number.POSITIVE_INFINITY
   const { reconnectedAtMs = {} } = view.routedNode(task.node ?? '') ?? {}
@@ -75,7 +75,7 @@ export function networkOutageEndMs(view: View, task: Task): number {
 }
 
 /** The leader's time when a node with a running task of the service last had a tunnel repaired. Minus infinity if none had. */
-export function lastReconnectMs(view: View, { id, specVersion }: Service): number {
+export function lastReconnectMs(view: StoreView, { id, specVersion }: Service): number {
   if (!view.hasRoutedNetworks) return Number.NEGATIVE_INFINITY
   const nodes = [...view.runningOfService(id).keys()]
   const times = routedNetworksOf(view, view.spec(id, specVersion)?.task).flatMap((network) =>
@@ -84,13 +84,13 @@ export function lastReconnectMs(view: View, { id, specVersion }: Service): numbe
   return Math.max(...times)
 }
 
-function hasBrokenTunnel(view: View, { node, addresses = {} }: Task): boolean {
+function hasBrokenTunnel(view: StoreView, { node, addresses = {} }: Task): boolean {
   return Object.keys(addresses).some((network) =>
     brokenTunnelsOf(view, network, node).some(({ nodes }) => nodes.some(({ id }) => id === node)),
   )
 }
 
-function explain(view: View, nodes: BrokenTunnel['nodes']): Omit<BrokenTunnel, 'nodes'> {
+function explain(view: StoreView, nodes: BrokenTunnel['nodes']): Omit<BrokenTunnel, 'nodes'> {
   const reportOf = ({ id }: Node) => view.routedNode(id)?.report
   const unable = nodes.find((node) => reportOf(node)?.obstacle)
   if (unable !== undefined) return { why: `WireGuard does not work on ${unable.name}`, remedy: reportOf(unable)?.obstacle ?? '' }

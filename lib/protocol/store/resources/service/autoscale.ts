@@ -3,9 +3,9 @@
  * starts no rollout, and conflicts with no update. Pure.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { type Autoscaled, leastAwake } from '../../../../model/spec/autoscale.js'
+import { type AutoscaleRecord, leastAwake } from '../../../../model/spec/autoscale.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/spec/service.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 
 export function withReplicas(resolved: ResolvedServiceSpec, replicas: number | undefined): ResolvedServiceSpec {
   return replicas === undefined ? resolved : { ...resolved, mode: { replicas } }
@@ -16,11 +16,11 @@ export function withReplicas(resolved: ResolvedServiceSpec, replicas: number | u
  * @param isNewVersion A new version wakes a sleeping service, because only a running task can prove it.
  */
 export function countAfterWrite(
-  view: View,
+  view: StoreView,
   was: Service | undefined,
   spec: ServiceSpec,
   { isNewVersion, atMs }: { readonly isNewVersion: boolean; readonly atMs: number },
-): Autoscaled | undefined {
+): AutoscaleRecord | undefined {
   if (spec.autoscale === undefined) return undefined
   const { min, max } = spec.autoscale
   const present = was && view.spec(was.id, was.specVersion)?.mode.replicas
@@ -38,7 +38,7 @@ export function countAfterWrite(
   }
 }
 
-export function withCount({ autoscaled: _outdated, ...record }: Service, autoscaled: Autoscaled | undefined): Service {
+export function withCount({ autoscaled: _outdated, ...record }: Service, autoscaled: AutoscaleRecord | undefined): Service {
   return { ...record, ...(autoscaled && { autoscaled }) }
 }
 

@@ -4,10 +4,10 @@ import type { Service } from '../../../../model/spec/service.js'
 import { haveSameProgram } from '../../../../model/spec/spec-change.js'
 import { openCanaryOf } from '../../../../model/tasks/canary.js'
 import { hasEnded } from '../../../../model/tasks/rollout.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 
 /** `abandoned`: the canary has failed, or was aborted or superseded. Undefined for an ordinary version. */
-export function canaryRoleOf(view: View, service: Service, specVersion: number): 'current' | 'abandoned' | undefined {
+export function canaryRoleOf(view: StoreView, service: Service, specVersion: number): 'current' | 'abandoned' | undefined {
   const { id, rollout } = service
   if (rollout === undefined) return undefined
   const isCovered = rollout.canary !== undefined && specVersion >= rollout.canary.fromVersion
@@ -20,7 +20,7 @@ export function canaryRoleOf(view: View, service: Service, specVersion: number):
 }
 
 /** The canaries that still have tasks, which the next rollout must remember. It covers those from `fromVersion` on by itself. */
-export function formerCanariesOf(view: View, was: Service, fromVersion = Number.POSITIVE_INFINITY): readonly number[] {
+export function formerCanariesOf(view: StoreView, was: Service, fromVersion = Number.POSITIVE_INFINITY): readonly number[] {
   return [...view.taskCounts(was.id).cohorts.keys()]
     .filter((specVersion) => specVersion < fromVersion && canaryRoleOf(view, was, specVersion) !== undefined)
     .sort((a, b) => a - b)

@@ -7,10 +7,10 @@ import type { ResolvedServiceSpec, Service } from '../../../../model/spec/servic
 import { haveSameVersion } from '../../../../model/spec/spec-change.js'
 import { addsBound } from '../../../../model/tenants/task-defaults.js'
 import type { Op } from '../../command.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { keepingCount } from './autoscale.js'
 import { packSpec } from './forms.js'
-import { changedSince, renamed, resolveIn } from './ops.js'
+import { cannotRenameError, changedSince, resolveIn } from './ops.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
@@ -18,7 +18,7 @@ type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
  * Releases may validate a spec differently or use different defaults. The leader therefore decides once for all replicas.
  * @throws {SkeinError} why an operation is refused
  */
-export function decide(view: View, ops: readonly Op[]): readonly Op[] {
+export function resolveServiceOps(view: StoreView, ops: readonly Op[]): readonly Op[] {
   if (levelOf(view.cluster) < 2 || !ops.some(({ op }) => op === 'service.create' || op === 'service.update')) return ops
   return ops.flatMap((op) => {
     if (op.op !== 'service.create' && op.op !== 'service.update') return op
@@ -30,18 +30,18 @@ export function decide(view: View, ops: readonly Op[]): readonly Op[] {
   })
 }
 
-function decideCreate(view: View, { id, spec: inputSpec, namespace }: OpOf<'service.create'>): Op {
+function decideCreate(view: StoreView, { id, spec: inputSpec, namespace }: OpOf<'service.create'>): Op {
   const { spec, resolved } = resolveIn(view, namespace, inputSpec)
   return { op: 'service.write', id, spec, resolved: packSpec(resolved), isNewSpec: true }
 }
 
-function decideUpdate(view: View, op: OpOf<'service.update'>): readonly Op[] {
+function decideUpdate(view: StoreView, op: OpOf<'service.update'>): readonly Op[] {
   const { id, spec: inputSpec, ifVersion, rollback } = op
   const was = view.service(id)
   if (was === undefined) return [op] // apply reports the missing service
   if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
   const { spec, resolved } = resolveIn(view, was.namespace, keepingCount(was, inputSpec))
-  if (spec.name !== was.spec.name) throw renamed(was, spec.name)
+  if (spec.name !== was.spec.name) throw cannotRenameError(was, spec.name)
   if (rollback !== undefined)
     return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec: true, rollback }]
   const wantsBack = op.handover !== undefined && was.served?.yielded !== undefined
@@ -56,14 +56,14 @@ function decideUpdate(view: View, op: OpOf<'service.update'>): readonly Op[] {
  * A version keeps the reservations and limits that its tasks run with, although the namespace's defaults have changed.
  * Only tasks that lack a bound altogether are replaced, because more of them would escape the quota.
  */
-function withDefaultsOf(view: View, { id, specVersion }: Service, resolved: ResolvedServiceSpec) {
+function withDefaultsOf(view: StoreView, { id, specVersion }: Service, resolved: ResolvedServiceSpec) {
   const { reserve, limit } = (view.spec(id, specVersion) ?? resolved).task
   if (addsBound({ reserve, limit }, resolved.task)) return { resolved, isNewSpec: true }
   return { resolved: { ...resolved, task: { ...resolved.task, reserve, limit } }, isNewSpec: false }
 }
 
 /** Ignores the variables, which the caller has already compared. */
-function makesSameTasksToday(view: View, was: Service, resolved: ResolvedServiceSpec): boolean {
+function makesSameTasksToday(view: StoreView, was: Service, resolved: ResolvedServiceSpec): boolean {
   const old = resolvedToday(view, was)
   return old !== undefined && haveSameVersion(withoutEnv(old), withoutEnv(resolved))
 }
@@ -73,7 +73,7 @@ function withoutEnv(resolved: ResolvedServiceSpec): ResolvedServiceSpec {
 }
 
 /** Resolves the stored spec, without variables, by this release's rules. A changed default then does not count as an update. */
-function resolvedToday(view: View, { id, spec, specVersion, namespace }: Service): ResolvedServiceSpec | undefined {
+function resolvedToday(view: StoreView, { id, spec, specVersion, namespace }: Service): ResolvedServiceSpec | undefined {
   try {
     return resolveIn(view, namespace, { ...spec, task: { ...spec.task, env: {} } }).resolved
   } catch {

@@ -3,7 +3,7 @@
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { haveSameProgram } from '../../../../model/spec/spec-change.js'
 import { hasEnded, lastGood } from '../../../../model/tasks/rollout.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 
 export interface EarlierVersion {
   /** The last spec version under which these tasks were current. Its spec has their latest routes. */
@@ -14,7 +14,7 @@ export interface EarlierVersion {
 }
 
 /** Newest first. Tasks that can run on under the current spec count as current, so a change of their routes applies at once. */
-export function earlierVersions(view: View, service: Service): readonly EarlierVersion[] {
+export function earlierVersions(view: StoreView, service: Service): readonly EarlierVersion[] {
   const { id, specVersion, kept = [] } = service
   const live = liveVersions(view, service)
   const known = [...new Set([specVersion, ...live, ...kept.map((each) => each.specVersion)])].sort((a, b) => b - a)
@@ -34,7 +34,7 @@ export function earlierVersions(view: View, service: Service): readonly EarlierV
 }
 
 /** Ascending. Until a rollout ends, the last good version can start again, even if none of its tasks is left. */
-export function liveVersions(view: View, { id, rollout, kept }: Service): readonly number[] {
+export function liveVersions(view: StoreView, { id, rollout, kept }: Service): readonly number[] {
   const good = hasEnded(rollout) ? undefined : lastGood(kept)
   const versions = new Set(good && [good.specVersion])
   for (const [version, { shares }] of view.taskCounts(id).cohorts)

@@ -2,7 +2,7 @@
 
 import { badMessage, number, oneOf } from '../../../../base/wire/decode.js'
 import type { PayloadRef } from '../../../../model/data/payload.js'
-import type { Ensured, ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/spec/service.js'
+import type { EnsureRecord, ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/spec/service.js'
 import { defaultNetwork, type NetworkRef } from '../../../../model/traffic/network.js'
 import { count, fields, free, labels, listOr, maybe, openFields, plain, text, texts } from '../../forms.js'
 
@@ -22,7 +22,7 @@ export const serviceForm = openFields<Service>(
     updatedAtMs: count,
     version: count,
     restartedVersion: maybe(count),
-    ensured: maybe(fields<Ensured>({ digests: texts, replicas: count })),
+    ensured: maybe(fields<EnsureRecord>({ digests: texts, replicas: count })),
     scheduledAtMs: maybe(plain(number)),
     preDeployedVersion: maybe(count),
   },

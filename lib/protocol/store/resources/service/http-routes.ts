@@ -2,10 +2,10 @@
 
 import type { Service } from '../../../../model/spec/service.js'
 import { acmeSecretName, type ResolvedRoute, secretsOfCertificate } from '../../../../model/traffic/http-route.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { cachedPerService } from './service-cache.js'
 
-type Services = Pick<View, 'services' | 'spec'>
+type Services = Pick<StoreView, 'services' | 'spec'>
 
 export type OwnedRoute = ResolvedRoute & { readonly service: Service }
 
@@ -18,13 +18,13 @@ export function allRoutes(view: Services): readonly OwnedRoute[] {
   return routes
 }
 
-export function routesOf(view: Pick<View, 'spec'>, { id, specVersion, served }: Service): readonly ResolvedRoute[] {
+export function routesOf(view: Pick<StoreView, 'spec'>, { id, specVersion, served }: Service): readonly ResolvedRoute[] {
   return [...(view.spec(id, specVersion)?.routes ?? []), ...(served?.held?.flatMap(({ route }) => route ?? []) ?? [])]
 }
 
 /** The PEM text of a route's certificate and key. Undefined without `tls`, and while a secret is missing. ACME's secrets are the cluster's, and lie in `default`. */
 export function pemOf(
-  view: Pick<View, 'secretByName'>,
+  view: Pick<StoreView, 'secretByName'>,
   route: Pick<ResolvedRoute, 'host' | 'tls'>,
   namespace: string | undefined,
   open: (id: string) => Uint8Array | undefined,

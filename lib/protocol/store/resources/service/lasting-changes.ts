@@ -3,11 +3,11 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { changedSettings, haveSameTemplate, itemsOf, type SettingPath } from '../../../../model/spec/spec-settings.js'
 import type { LastingChange, RollbackCause } from '../../../../model/tasks/rollout.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 
 /** @param next The new record, with its kept versions. */
 export function withLastingChanges(
-  view: Pick<View, 'spec'>,
+  view: Pick<StoreView, 'spec'>,
   was: Service,
   { lasting = [], ...next }: Service,
   cause: RollbackCause | undefined,
@@ -43,7 +43,7 @@ function onlyAddsOrRemovesPorts(was: ResolvedServiceSpec | undefined, now: Resol
 }
 
 /** Bounds the record: a change is forgotten once no kept version precedes it, or no stored spec has its item. */
-function stillNeeded(view: Pick<View, 'spec'>, { id, spec, kept = [] }: Service, changes: readonly LastingChange[]) {
+function stillNeeded(view: Pick<StoreView, 'spec'>, { id, spec, kept = [] }: Service, changes: readonly LastingChange[]) {
   const specs = [spec, ...kept.flatMap(({ specVersion }) => view.spec(id, specVersion)?.source ?? [])]
   const fields = new Set(changes.flatMap(({ path: [field = '', key] }) => (key === undefined ? [] : field)))
   const items = new Map([...fields].map((field) => [field, specs.map((each) => itemsOf(each, field))]))

@@ -9,16 +9,16 @@ import { cancellationOf } from '../../../../model/tasks/job-run.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
 import { isMeantToRun, isTerminal, type Task } from '../../../../model/tasks/task.js'
 import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 
-export function isMigration(view: View, service: Service): boolean {
+export function isMigration(view: StoreView, service: Service): boolean {
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined || spec.restart.when === 'any' || spec.mode.schedule !== undefined) return false
   return isAwaitedByRelease(view, service) || dependentsOf(view, service).length > 0
 }
 
 /** True if the migration runs, or waits for its first task. */
-export function isUnfinishedMigration(view: View, service: Service): boolean {
+export function isUnfinishedMigration(view: StoreView, service: Service): boolean {
   if (cancellationOf(service) !== undefined || !isMigration(view, service)) return false
   const { id, specVersion, runs, rollout } = service
   const tasks = [...view.tasksOfService(id)]
@@ -28,23 +28,23 @@ export function isUnfinishedMigration(view: View, service: Service): boolean {
 }
 
 /** The pre-deploy job of this or an earlier version of the service. */
-export function preDeployJobOf(view: View, service: Service): Service | undefined {
+export function preDeployJobOf(view: StoreView, service: Service): Service | undefined {
   const job = view.serviceByName(preDeployNameOf(service), service.namespace)
   return job?.spec.labels?.[preDeployLabels.service] === service.id ? job : undefined
 }
 
 /** A pre-deploy task serves the same purpose as a migration. */
-export function runsMigration(view: View, task: Pick<Task, 'service'>): boolean {
+export function runsMigration(view: StoreView, task: Pick<Task, 'service'>): boolean {
   const service = view.service(task.service)
   return service !== undefined && (service.spec.labels?.[preDeployLabels.service] !== undefined || isMigration(view, service))
 }
 
-export function dependentsOf(view: View, service: Service): readonly Service[] {
+export function dependentsOf(view: StoreView, service: Service): readonly Service[] {
   return [...view.servicesIn(namespaceOf(service))].filter(({ spec }) => awaitsCompletion(spec, service.spec.name))
 }
 
 /** The services that wait for a stack's first migration may exist only as specs that a release holds back. */
-function isAwaitedByRelease(view: View, { id, spec: { name, labels }, namespace, specVersion }: Service): boolean {
+function isAwaitedByRelease(view: StoreView, { id, spec: { name, labels }, namespace, specVersion }: Service): boolean {
   const stack = labels?.[stackLabel]
   if (stack === undefined) return false
   const releases = view.releasesOf({ stack, ...inNamespace(namespace) })

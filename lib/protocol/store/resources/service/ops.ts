@@ -17,8 +17,8 @@ import {
 import { blobsOfTask } from '../../../../model/data/blob.js'
 import type { PayloadKind } from '../../../../model/data/payload.js'
 import { levelOf } from '../../../../model/level.js'
-import type { Autoscaled } from '../../../../model/spec/autoscale.js'
-import { remembered } from '../../../../model/spec/ensure.js'
+import type { AutoscaleRecord } from '../../../../model/spec/autoscale.js'
+import { mergeEnsureRecords } from '../../../../model/spec/ensure.js'
 import { type IdFinder, resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/spec/service.js'
 import { haveSameProgram, haveSameVersion } from '../../../../model/spec/spec-change.js'
@@ -26,12 +26,12 @@ import { newestFieldOf } from '../../../../model/spec/spec-level.js'
 import { containerReuseLevel } from '../../../../model/stacks/container-reuse.js'
 import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import type { RollbackCause } from '../../../../model/tasks/rollout.js'
-import { rank } from '../../../../model/tasks/task.js'
+import { taskStateRank } from '../../../../model/tasks/task.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
-import type { Draft } from '../../draft.js'
-import { type Need, operation } from '../../operation.js'
-import type { View } from '../../view.js'
+import type { StoreDraft } from '../../draft.js'
+import { type LevelRequirement, operation } from '../../operation.js'
+import type { StoreView } from '../../view.js'
 import { useBlobs } from '../blob/ops.js'
 import { admitService, applyIsolation } from '../namespace/admit.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
@@ -76,7 +76,7 @@ export const serviceOps = {
       const was = serviceOf(draft, id)
       if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
       const { spec, resolved } = resolveIn(draft.tables, was.namespace, inputSpec)
-      if (spec.name !== was.spec.name) throw renamed(was, spec.name)
+      if (spec.name !== was.spec.name) throw cannotRenameError(was, spec.name)
       if (rollback === undefined && isDeepStrictEqual(spec, was.spec)) return
       const old = draft.tables.spec(id, was.specVersion)
       const isSame = rollback === undefined && old !== undefined && haveSameVersion(old, resolved)
@@ -166,7 +166,7 @@ export const serviceOps = {
   'service.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
     retireService(draft, { id })
     for (const task of [...draft.tables.tasksOfService(id)]) {
-      if (rank(task.desired) >= rank('remove')) continue
+      if (taskStateRank(task.desired) >= taskStateRank('remove')) continue
       draft.write({ kind: 'task', key: task.handle, record: { ...task, desired: 'remove', version: draft.version } })
     }
   }),
@@ -180,12 +180,18 @@ export const serviceOps = {
     },
     (draft, { name, ensured, namespace }) => {
       const was = serviceOf(draft, draft.tables.serviceByName(name, namespace)?.id ?? name)
-      draft.write({ kind: 'service', key: was.id, record: { ...was, ensured: remembered(was.ensured, ensured) } })
+      draft.write({ kind: 'service', key: was.id, record: { ...was, ensured: mergeEnsureRecords(was.ensured, ensured) } })
     },
   ),
 }
 
-function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: ResolvedServiceSpec, count?: Autoscaled): void {
+function addService(
+  draft: StoreDraft,
+  id: string,
+  spec: ServiceSpec,
+  resolved: ResolvedServiceSpec,
+  count?: AutoscaleRecord,
+): void {
   const { namespace } = resolved.task
   checkNamespace(draft.tables, namespace)
   // A removed service's id is taken for as long as its tasks remain.
@@ -220,7 +226,7 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
 
 /** A secret, config or network may have been removed since the leader resolved the spec. */
 function rejectMissing(
-  { tables }: Draft,
+  { tables }: StoreDraft,
   { routes, task: { secrets, configs, networks, namespace } }: ResolvedServiceSpec,
 ): void {
   const missing = (kind: PayloadKind | 'network', ref: string): SkeinError =>
@@ -236,13 +242,13 @@ function rejectMissing(
 }
 
 function replaceSpec(
-  draft: Draft,
+  draft: StoreDraft,
   was: Service,
   spec: ServiceSpec,
   resolved: ResolvedServiceSpec,
   specVersion: number,
   rollback: RollbackCause | undefined,
-  count?: Autoscaled,
+  count?: AutoscaleRecord,
 ): void {
   const { id } = was
   const same = spec.task.image === was.spec.task.image && inheritedImageVolumes(was, specVersion)
@@ -261,7 +267,7 @@ function replaceSpec(
 }
 
 /** Another task template, or other dependencies, must pass again. */
-function withValidPass(view: View, was: Service, { dependsOn }: ServiceSpec, resolved: ResolvedServiceSpec): Service {
+function withValidPass(view: StoreView, was: Service, { dependsOn }: ServiceSpec, resolved: ResolvedServiceSpec): Service {
   const { hasPassed, ...rest } = was
   const old = hasPassed && view.spec(was.id, was.specVersion)
   return old && haveSameProgram(old, resolved) && isDeepStrictEqual(dependsOn, was.spec.dependsOn) ? was : rest
@@ -272,7 +278,7 @@ function inheritedImageVolumes(was: Service, specVersion: number): Pick<Service,
   return was.imageVolumesVersion === was.specVersion ? { imageVolumesVersion: specVersion } : {}
 }
 
-function retireService(draft: Draft, { id }: { readonly id: string }): void {
+function retireService(draft: StoreDraft, { id }: { readonly id: string }): void {
   const was = serviceOf(draft, id)
   recordLeftSlots(draft, was)
   draft.write({ kind: 'service', key: id, record: undefined })
@@ -284,12 +290,12 @@ function retireService(draft: Draft, { id }: { readonly id: string }): void {
 }
 
 /** Deletes the specs that only this outdated record referred to. */
-function forgetSpecsOf(draft: Draft, was: Service): void {
+function forgetSpecsOf(draft: StoreDraft, was: Service): void {
   for (const { specVersion } of [was, ...(was.kept ?? [])]) forgetSpecIfUnused(draft, was.id, specVersion)
 }
 
 /** The generations of slots are kept until service and tasks are gone. */
-export function forgetSlotsIfUnused(draft: Draft, service: string): void {
+export function forgetSlotsIfUnused(draft: StoreDraft, service: string): void {
   const { tables } = draft
   if (tables.service(service) !== undefined || tables.taskCountOfService(service) > 0) return
   const slots = tables.forgetSlots(service)
@@ -299,7 +305,7 @@ export function forgetSlotsIfUnused(draft: Draft, service: string): void {
   })
 }
 
-export function serviceOf(draft: Draft, id: string): Service {
+export function serviceOf(draft: StoreDraft, id: string): Service {
   const service = draft.tables.service(id)
   if (service !== undefined) return service
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `service ${id}: there is none; see the list of services`, {
@@ -312,7 +318,7 @@ export function serviceOf(draft: Draft, id: string): Service {
  * Resolves a spec among the secrets, configs and networks of a namespace, and by its settings.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_NOT_ALLOWED; ERR_SKEIN_NOT_FOUND if the spec names a missing secret, config or network
  */
-export function resolveIn(view: View, namespace: string | undefined, spec: unknown): ReturnType<typeof resolveServiceSpec> {
+export function resolveIn(view: StoreView, namespace: string | undefined, spec: unknown): ReturnType<typeof resolveServiceSpec> {
   const idOf: IdFinder = (kind, name) => {
     const found = kind === 'network' ? view.networkByName(name, namespace) : view.payloadByName(kind, name, namespace)
     if (found !== undefined) return found.id
@@ -330,16 +336,16 @@ export function changedSince({ id, spec, version }: Service, expected: number): 
   return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected, current: { id, version } })
 }
 
-export function renamed({ spec }: Service, name: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+export function cannotRenameError({ spec }: Service, name: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   const message = `service ${spec.name} cannot be renamed to ${name}; create a new one and remove this one`
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rename', reason: 'not-applicable' })
 }
 
-function needOfHandover({ handover }: { readonly handover?: unknown }): Need | undefined {
+function needOfHandover({ handover }: { readonly handover?: unknown }): LevelRequirement | undefined {
   return handover === undefined ? undefined : { what: 'a handover of routes and ports', level: 7 }
 }
 
-function needOfSpec(spec: ServiceSpec): Need {
+function needOfSpec(spec: ServiceSpec): LevelRequirement {
   const { path, level } = newestFieldOf(spec)
   return { what: `${path} of ${spec.name}`, level }
 }

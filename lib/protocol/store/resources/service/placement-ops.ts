@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
 import type { Service } from '../../../../model/spec/service.js'
 import type { RebalanceRecord } from '../../../../model/tasks/rebalance.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { taskOps } from '../task/ops.js'
 import { steadyTaskOf } from '../task/task-counts.js'
@@ -75,6 +75,6 @@ export const placementOps = {
   }),
 }
 
-function writeRebalance(draft: Draft, service: Service, rebalance: Omit<RebalanceRecord, 'atMs'>): void {
+function writeRebalance(draft: StoreDraft, service: Service, rebalance: Omit<RebalanceRecord, 'atMs'>): void {
   draft.write({ kind: 'service', key: service.id, record: { ...service, rebalance: { ...rebalance, atMs: draft.atMs } } })
 }

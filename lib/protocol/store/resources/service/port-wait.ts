@@ -7,14 +7,14 @@ import { haveSameProgram } from '../../../../model/spec/spec-change.js'
 import { isProven, type PortCheck, restoresGood } from '../../../../model/tasks/rollout.js'
 import { routedIndexesOf } from '../../../../model/traffic/handover.js'
 import type { TaskPort } from '../../../../model/traffic/port.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 
 export interface PortWait extends Partial<Pick<PortCheck, 'task' | 'why'>> {
   readonly hasFailed: boolean
 }
 
 /** Undefined if the current version needs no further evidence from its ports. */
-export function portWaitOf(view: View, service: Service): PortWait | undefined {
+export function portWaitOf(view: StoreView, service: Service): PortWait | undefined {
   const { rollout, portCheck } = service
   if (levelOf(view.cluster) < 6 || isProven(service)) return undefined
   if (service.spec.update?.skipPortCheck || routedPortsOf(view, service).length === 0) return undefined
@@ -26,7 +26,7 @@ export function portWaitOf(view: View, service: Service): PortWait | undefined {
 }
 
 /** The ports that must accept. */
-export function routedPortsOf(view: View, service: Service): readonly TaskPort[] {
+export function routedPortsOf(view: StoreView, service: Service): readonly TaskPort[] {
   const { id, specVersion, rollout, kept } = service
   const ports = routedIn(view.spec(id, specVersion))
   if (!restoresGood(service)) return ports.length === 0 || keepsGoodTasks(view, service) ? [] : ports
@@ -38,7 +38,7 @@ export function routedPortsOf(view: View, service: Service): readonly TaskPort[]
 }
 
 /** True if the version differs from the good one before it only in its restart policy or the like, so that the same tasks go on. */
-function keepsGoodTasks(view: View, { id, specVersion, kept, restartedVersion = 0 }: Service): boolean {
+function keepsGoodTasks(view: StoreView, { id, specVersion, kept, restartedVersion = 0 }: Service): boolean {
   const last = kept?.at(-1)
   const [was, now] = [view.spec(id, last?.specVersion ?? 0), view.spec(id, specVersion)]
   if (last?.verdict !== 'good' || restartedVersion > last.specVersion || was === undefined || now === undefined) return false

@@ -6,22 +6,22 @@ import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
 import { coversPort, type PortRange, portRanges } from '../../../../model/tenants/grants.js'
 import type { ResolvedPort } from '../../../../model/traffic/port.js'
 import { withPorts } from '../../../../model/traffic/resolve-ports.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { grantedPorts } from '../namespace/grants.js'
 import {
-  type Address,
+  addressesClash,
   addressesOf,
-  clash,
   isInStackOf,
   type OwnedAddress,
   ownedAddresses,
   relatedAddresses,
+  type ServiceAddress,
 } from './served-addresses.js'
 
 /** Swarm's range. Linux takes the ports of outgoing connections from 32768 up. */
 const freeRange: PortRange = [30_000, 32_767]
 
-type Services = Pick<View, 'cluster' | 'service' | 'services' | 'spec' | 'namespace' | 'namespaces'>
+type Services = Pick<StoreView, 'cluster' | 'service' | 'services' | 'spec' | 'namespace' | 'namespaces'>
 
 /** These writes may declare an address that another service of their stack has. */
 type Sharing = 'handover' | 'rollback'
@@ -68,10 +68,10 @@ function rejectTaken(
   const was = view.service(id)
   const before = was === undefined ? [] : ownedAddresses(view, was)
   const byPortOrKey = new Map<string | number, OwnedAddress[]>()
-  const portOrKeyOf = ({ claim, key }: Address) => claim?.port ?? key
+  const portOrKeyOf = ({ claim, key }: ServiceAddress) => claim?.port ?? key
   for (const other of others) byPortOrKey.set(portOrKeyOf(other), [...(byPortOrKey.get(portOrKeyOf(other)) ?? []), other])
   const rejected = addressesOf(spec).flatMap((address) => {
-    const rivals = byPortOrKey.get(portOrKeyOf(address))?.filter((other) => clash(address, other)) ?? []
+    const rivals = byPortOrKey.get(portOrKeyOf(address))?.filter((other) => addressesClash(address, other)) ?? []
     if (rivals.length === 0) return []
     const had = before.find(({ key, proxied }) => key === address.key && !proxied === !address.proxied)
     const mayShare = (rival: OwnedAddress): boolean => {

@@ -20,7 +20,7 @@ import {
   trialSlotsLevel,
 } from '../../../../model/tasks/rollout.js'
 import { hasRollouts } from '../../../../model/tasks/rollout-policy.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { formerCanariesOf } from './canary-role.js'
 import { specKey } from './keys.js'
@@ -139,7 +139,7 @@ export const rolloutOps = {
 
 /** Completes the record of a changed service. A new spec version begins a rollout, and the replaced version is kept. */
 export function withRollout(
-  draft: Draft,
+  draft: StoreDraft,
   was: Service,
   next: Service,
   cause?: RollbackCause,
@@ -155,7 +155,7 @@ export function withRollout(
 }
 
 function withNewVersion(
-  draft: Draft,
+  draft: StoreDraft,
   was: Service,
   next: Service,
   cause?: RollbackCause,
@@ -223,6 +223,6 @@ function withoutDeadline({ deadlineAtMs: _deadline, stuckSinceMs: _stuck, ...res
 }
 
 /** Keeps the service's version, so that the progress of a rollout never conflicts with an operator's update. */
-function writeRollout(draft: Draft, service: Service, rollout: Rollout): void {
+function writeRollout(draft: StoreDraft, service: Service, rollout: Rollout): void {
   draft.write({ kind: 'service', key: service.id, record: { ...service, rollout } })
 }

@@ -4,7 +4,7 @@ import { string } from '../../../../base/wire/decode.js'
 import { withBuilderByName } from '../../../../model/nodes/restored-node.js'
 import { isOneOff } from '../../../../model/spec/one-off.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
-import { type Restoring, type Saving, withRaisedVersion } from '../../backup-rule.js'
+import { type BackupRuleContext, type RestoreRuleContext, withRaisedVersion } from '../../backup-rule.js'
 import { NamedTable } from '../../collections/named-table.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { defineResource, kindOfRow } from '../../resource.js'
@@ -52,7 +52,7 @@ export const services = defineResource({
 /** A backup holds no tasks, so a one-off job or the last scheduled run would run again. */
 function saveService(
   { rebalance: _rebalance, shortage: _shortage, arrived: _arrived, hasPassed: _hasPassed, ...service }: Service,
-  { needed }: Saving,
+  { needed }: BackupRuleContext,
 ): Service | undefined {
   const { id, spec, runs, kept = [] } = service
   if (isOneOff(spec)) return undefined
@@ -65,7 +65,7 @@ function saveService(
   }
 }
 
-function restoreService(service: Service, restoring: Restoring): Service {
+function restoreService(service: Service, restoring: RestoreRuleContext): Service {
   const { spec, previous } = service
   return withRaisedVersion(
     { ...service, spec: withBuilderByName(spec), ...(previous && { previous: withBuilderByName(previous) }) },

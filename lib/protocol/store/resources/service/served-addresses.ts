@@ -3,23 +3,23 @@
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { hostPatterns, isBelow, type ResolvedRoute, type RouteIndex, routeKey } from '../../../../model/traffic/http-route.js'
-import { claimsOfTask, collide, formatClaim, type PortClaim, type ResolvedPort } from '../../../../model/traffic/port.js'
+import { claimsOfTask, formatClaim, type PortClaim, portsCollide, type ResolvedPort } from '../../../../model/traffic/port.js'
 import { ingressClaims } from '../../../../model/traffic/resolve-ports.js'
 import type { HeldAddress } from '../../../../model/traffic/served.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { cachedPerService } from './service-cache.js'
 
-type Services = Pick<View, 'services' | 'spec'>
+type Services = Pick<StoreView, 'services' | 'spec'>
 
 /** A route, an ingress port, or a port that tasks bind on their nodes. */
-export interface Address {
+export interface ServiceAddress {
   readonly key: string
   readonly claim?: PortClaim
   /** What the proxies serve. Absent for a port that tasks bind, which no proxy can hand over. */
   readonly proxied?: HeldAddress
 }
 
-export interface OwnedAddress extends Address {
+export interface OwnedAddress extends ServiceAddress {
   readonly service: Service
   readonly state: 'serving' | 'held' | 'waiting' | 'yielded'
 }
@@ -31,7 +31,7 @@ export interface PendingSwitch {
   readonly isContested: boolean
 }
 
-export function addressesOf({ routes = [], ports = [], task }: ResolvedServiceSpec): readonly Address[] {
+export function addressesOf({ routes = [], ports = [], task }: ResolvedServiceSpec): readonly ServiceAddress[] {
   return [
     ...routes.flatMap((route) => proxiedAddress({ route, port: ports[route.portIndex] as ResolvedPort })),
     ...ports.flatMap((port) => proxiedAddress({ port })),
@@ -40,12 +40,12 @@ export function addressesOf({ routes = [], ports = [], task }: ResolvedServiceSp
 }
 
 /** Empty for a port that is not published in ingress mode. */
-export function proxiedAddress(proxied: HeldAddress): readonly Address[] {
+export function proxiedAddress(proxied: HeldAddress): readonly ServiceAddress[] {
   if (proxied.route !== undefined) return [{ key: routeKey(proxied.route), proxied }]
   return ingressClaims({ ports: [proxied.port] }).map((claim) => ({ key: formatClaim(claim), claim, proxied }))
 }
 
-export function ownedAddresses(view: Pick<View, 'spec'>, service: Service): readonly OwnedAddress[] {
+export function ownedAddresses(view: Pick<StoreView, 'spec'>, service: Service): readonly OwnedAddress[] {
   const spec = view.spec(service.id, service.specVersion)
   const { waiting = [], yielded = [], held = [] } = service.served ?? {}
   const stateOf = (key: string): OwnedAddress['state'] =>
@@ -67,7 +67,7 @@ const cachedAddresses = cachedPerService(ownedAddresses)
  * a host which the service has before or after the write.
  */
 export function relatedAddresses(
-  view: Services & Pick<View, 'service'>,
+  view: Services & Pick<StoreView, 'service'>,
   id: string,
   spec: ResolvedServiceSpec,
 ): readonly OwnedAddress[] {
@@ -90,9 +90,9 @@ export function isServed({ state }: OwnedAddress): boolean {
 }
 
 /** Two services may bind their tasks to the same port: the scheduler keeps them on different nodes. */
-export function clash(a: Address, b: Address): boolean {
+export function addressesClash(a: ServiceAddress, b: ServiceAddress): boolean {
   if (a.claim === undefined || b.claim === undefined) return a.claim === b.claim && a.key === b.key
-  return (a.proxied ?? b.proxied) !== undefined && collide(a.claim, b.claim)
+  return (a.proxied ?? b.proxied) !== undefined && portsCollide(a.claim, b.claim)
 }
 
 export function isInStackOf({ spec, namespace }: Service, { labels, task }: ResolvedServiceSpec): boolean {
@@ -119,7 +119,7 @@ export function pendingSwitches(view: Services, service: Service): readonly Pend
   const [own, others] = [ownedAddresses(view, service), addressesBesides(view, service.id).filter(isServed)]
   return service.served.waiting.flatMap(({ address, from }) => {
     const wanted = own.find(({ key }) => key === address)
-    const rivals = others.filter((other) => wanted !== undefined && clash(wanted, other))
+    const rivals = others.filter((other) => wanted !== undefined && addressesClash(wanted, other))
     const owner = rivals[0] ?? others.find(({ key, claim }) => key === from && claim === undefined)
     return owner ? { address, owner: owner.service, isContested: rivals.some(({ state }) => state === 'serving') } : []
   })

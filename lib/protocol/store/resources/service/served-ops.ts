@@ -6,16 +6,15 @@ import { levelOf } from '../../../../model/level.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { haveSameProgram } from '../../../../model/spec/spec-change.js'
 import { acmeSecretName, RouteIndex, routeKey } from '../../../../model/traffic/http-route.js'
-import type { Handover, InterimCertificate, Served, Waiting } from '../../../../model/traffic/served.js'
-import type { Draft } from '../../draft.js'
+import type { AddressHandover, AwaitedAddress, InterimCertificate, ServedOverrides } from '../../../../model/traffic/served.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import type { OwnedRoute } from './http-routes.js'
 import {
-  type Address,
   addressesBesides,
+  addressesClash,
   addressesOf,
-  clash,
   displacedBy,
   isServed,
   type OwnedAddress,
@@ -23,6 +22,7 @@ import {
   pendingSwitches,
   relatedAddresses,
   routesAmong,
+  type ServiceAddress,
 } from './served-addresses.js'
 
 export const servedOps = {
@@ -62,12 +62,12 @@ export const servedOps = {
 interface ServiceWrite {
   readonly id: string
   readonly resolved: ResolvedServiceSpec
-  readonly handover: Handover | undefined
+  readonly handover: AddressHandover | undefined
   readonly isRollback: boolean
 }
 
 /** Runs `write`, which stores the spec, and records which of its addresses the service serves from now on. */
-export function writingServed(draft: Draft, change: ServiceWrite, write: () => void): void {
+export function writingServed(draft: StoreDraft, change: ServiceWrite, write: () => void): void {
   const [{ tables }, { id, resolved }] = [draft, change]
   const was = tables.service(id)
   const hasAddresses = (resolved.ports ?? was?.served ?? tables.spec(id, was?.specVersion ?? 0)?.ports) !== undefined
@@ -84,7 +84,7 @@ export function writingServed(draft: Draft, change: ServiceWrite, write: () => v
 }
 
 /** A service serves a declared address as soon as no other service does. Successors go before former owners. */
-export function settleServed(draft: Draft): void {
+export function settleServed(draft: StoreDraft): void {
   const { tables } = draft
   for (const service of [...tables.services()]) {
     if (service.served?.waiting === undefined) continue
@@ -100,20 +100,20 @@ export function settleServed(draft: Draft): void {
 }
 
 /** Reads the tables as they are before the write. */
-function servedAfter(view: View, { id, resolved, handover, isRollback }: ServiceWrite): Required<Served> {
+function servedAfter(view: StoreView, { id, resolved, handover, isRollback }: ServiceWrite): Required<ServedOverrides> {
   const was = view.service(id)
   const old = was && view.spec(id, was.specVersion)
   const [before, declared] = [was ? ownedAddresses(view, was) : [], addressesOf(resolved)]
   const others = relatedAddresses(view, id, resolved)
   const index = new RouteIndex(routesAmong([...before, ...others].filter(isServed)))
   const startsTasks = old === undefined || !haveSameProgram(old, resolved)
-  const waiting: Waiting[] = []
+  const waiting: AwaitedAddress[] = []
   const yielded: string[] = []
   for (const address of declared) {
     const { key, proxied } = address
     if (proxied === undefined) continue
     const state = before.find((each) => each.key === key)?.state
-    const rival = others.find((other) => isServed(other) && clash(address, other))
+    const rival = others.find((other) => isServed(other) && addressesClash(address, other))
     if (state === 'waiting') waiting.push(...(was?.served?.waiting?.filter((each) => each.address === key) ?? []))
     else if (rival?.state === 'serving' && handover === undefined) yielded.push(key)
     else if (rival !== undefined) waiting.push({ address: key, from: rival.key })
@@ -143,7 +143,7 @@ function servedAfter(view: View, { id, resolved, handover, isRollback }: Service
 }
 
 /** A route whose service has not started yet, as in a stack's first deploy, has no visitors to keep. */
-function isServing(view: View, { service, redirectTo }: OwnedRoute): boolean {
+function isServing(view: StoreView, { service, redirectTo }: OwnedRoute): boolean {
   const hasRun = service.provenVersion !== undefined || service.kept?.some(({ verdict }) => verdict === 'good') === true
   return redirectTo !== undefined || hasRun || view.runningOfService(service.id).size > 0
 }
@@ -154,7 +154,7 @@ function interimOf(service: Service | undefined, host: string): InterimCertifica
 
 /** @param routes Those that serve the host before the write, the most specific first. */
 function interimCertificate(
-  view: View,
+  view: StoreView,
   host: string,
   routes: readonly OwnedRoute[],
   namespace: string | undefined,
@@ -170,7 +170,7 @@ function interimCertificate(
   return isPlain && own.some((route) => route.host !== '*' && isServing(view, route)) ? { host } : undefined
 }
 
-function takeFromOthers(draft: Draft, id: string, taken: readonly Address[]): void {
+function takeFromOthers(draft: StoreDraft, id: string, taken: readonly ServiceAddress[]): void {
   if (taken.length === 0) return
   for (const { service, state, key, proxied } of addressesBesides(draft.tables, id).filter((each) => clashesWith(taken, each))) {
     const { held = [], yielded = [] } = draft.tables.service(service.id)?.served ?? {}
@@ -179,15 +179,15 @@ function takeFromOthers(draft: Draft, id: string, taken: readonly Address[]): vo
   }
 }
 
-function clashesWith(some: readonly Address[], address: OwnedAddress): boolean {
-  return some.some((other) => clash(address, other))
+function clashesWith(some: readonly ServiceAddress[], address: OwnedAddress): boolean {
+  return some.some((other) => addressesClash(address, other))
 }
 
 /** Keeps the service's version, so that a switch never conflicts with an operator's update. */
-function writeServed(draft: Draft, id: string, change: Served): void {
+function writeServed(draft: StoreDraft, id: string, change: ServedOverrides): void {
   const { served: was = {}, ...service } = draft.tables.service(id) as Service
   const lists = Object.entries({ ...was, ...change }).filter(([, list]) => list.length > 0)
-  const served: Served = Object.fromEntries(lists)
+  const served: ServedOverrides = Object.fromEntries(lists)
   if (!isDeepStrictEqual(was, served))
     draft.write({ kind: 'service', key: id, record: lists.length === 0 ? service : { ...service, served } })
 }

@@ -10,7 +10,7 @@ import { hostPatterns, isBelow, type ResolvedRoute, RouteIndex, routeKey } from 
 import type { ResolvedPort } from '../../../../model/traffic/port.js'
 import { guardingSpellings } from '../../../../model/traffic/route-guards.js'
 import { hasLogin, isGuarded } from '../../../../model/traffic/route-options.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { earlierVersions } from './earlier-versions.js'
 import { type OwnedRoute, pemOf } from './http-routes.js'
 import { displacedBy, isServed, ownedAddresses, routesAmong } from './served-addresses.js'
@@ -31,7 +31,7 @@ export interface ServedSpec {
 /** No secret can have this name. Proxies respond 503 to a login without users, also for the path's other spellings. */
 const closedSecret = '(pending route)'
 
-export function servedSpecOf(view: View, service: Service): ServedSpec {
+export function servedSpecOf(view: StoreView, service: Service): ServedSpec {
   const { routes: declared = [], ports: declaredPorts = [] } = view.spec(service.id, service.specVersion) ?? {}
   if (service.served === undefined) return { routes: declared, ports: declaredPorts }
   const unserved = new Set(
@@ -57,7 +57,7 @@ function unpublished({ published: _published, address: _address, proxyProtocol: 
 }
 
 /** @param services Must include all services that share a host with the routes of interest. */
-export function servedRoutes(view: View, services: readonly Service[] = [...view.services()]): readonly ServedRoute[] {
+export function servedRoutes(view: StoreView, services: readonly Service[] = [...view.services()]): readonly ServedRoute[] {
   const own = services
     .map((service) => ({ service, routes: servedSpecOf(view, service).routes }))
     .filter(({ routes }) => routes.length > 0)
@@ -88,13 +88,17 @@ export function servedRoutes(view: View, services: readonly Service[] = [...view
   return withInterimCertificates(secured, changing)
 }
 
-export function servedPemOf(view: View, route: ServedRoute, open: (id: string) => Uint8Array | undefined): string | undefined {
+export function servedPemOf(
+  view: StoreView,
+  route: ServedRoute,
+  open: (id: string) => Uint8Array | undefined,
+): string | undefined {
   const { certificate, service } = route
   return certificate ? pemOf(view, certificate, certificate.namespace, open) : pemOf(view, route, service.namespace, open)
 }
 
 /** Adds the rules of the service's old tasks, and of the routes that it declares while another service serves them. */
-function protectedRoutes(view: View, service: Service, routes: readonly ResolvedRoute[]): readonly ResolvedRoute[] {
+function protectedRoutes(view: StoreView, service: Service, routes: readonly ResolvedRoute[]): readonly ResolvedRoute[] {
   const declared = service.served && view.spec(service.id, service.specVersion)?.routes
   const index = declared && new RouteIndex(routes)
   const elsewhere = declared?.filter(

@@ -1,7 +1,7 @@
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 
-type Derive<Value> = (view: Pick<View, 'spec'>, service: Service) => Value
+type Derive<Value> = (view: Pick<StoreView, 'spec'>, service: Service) => Value
 
 /** Memoizes a function that reads only a service's record and its current spec. A write may replace either without the other. */
 export function cachedPerService<Value>(derive: Derive<Value>): Derive<Value> {

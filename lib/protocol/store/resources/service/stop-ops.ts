@@ -10,7 +10,7 @@ import { cancelledRunLevel } from '../../../../model/tasks/job-run.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
 import { isMeantToRun, isTerminal } from '../../../../model/tasks/task.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { replaceRelease } from '../release/run-ops.js'
 import { withReplicas } from './autoscale.js'
@@ -79,7 +79,7 @@ export const stopOps = {
 }
 
 /** A repeated stop cancels only a release that would start the service. */
-function cancelRelease(draft: Draft, { spec: { name, labels }, namespace, stopped }: Service): void {
+function cancelRelease(draft: StoreDraft, { spec: { name, labels }, namespace, stopped }: Service): void {
   const stack = labels?.[stackLabel]
   for (const release of stack === undefined ? [] : draft.tables.releasesOf({ stack, ...inNamespace(namespace) })) {
     const { run } = release
@@ -90,7 +90,7 @@ function cancelRelease(draft: Draft, { spec: { name, labels }, namespace, stoppe
 }
 
 /** A command that has not reached a node yet is not interrupted, so it runs at the start. */
-function cancelPreDeploy(draft: Draft, service: Service): void {
+function cancelPreDeploy(draft: StoreDraft, service: Service): void {
   const { tables, atMs } = draft
   const job = levelOf(tables.cluster) >= cancelledRunLevel ? preDeployJobOf(tables, service) : undefined
   if (job === undefined) return
@@ -126,7 +126,7 @@ function cancelledRun({ spec, runs = [], restartedVersion }: Service, atMs: numb
 }
 
 /** A first version that runs well counts as good, and no task will show that later. */
-function frozenRollout({ tables, atMs }: Draft, was: Service): Partial<Service> {
+function frozenRollout({ tables, atMs }: StoreDraft, was: Service): Partial<Service> {
   if (was.rollout === undefined)
     return !was.spec.mode?.job && verdictOnReplaced(tables, was, atMs) === 'good' ? { provenVersion: was.specVersion } : {}
   const { deadlineAtMs: _deadline, stuckSinceMs: _stuck, ...rollout } = was.rollout
@@ -134,7 +134,7 @@ function frozenRollout({ tables, atMs }: Draft, was: Service): Partial<Service> 
 }
 
 /** A sleeping service keeps the quota for one replica, so this needs no admission. */
-function wokenCount(draft: Draft, { id, spec, specVersion, autoscaled }: Service): Partial<Service> {
+function wokenCount(draft: StoreDraft, { id, spec, specVersion, autoscaled }: Service): Partial<Service> {
   const resolved = draft.tables.spec(id, specVersion)
   if (autoscaled === undefined || resolved === undefined) return {}
   const replicas = autoscaled.replicas || leastAwake(spec)

@@ -3,10 +3,10 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { preDeployLabels } from '../../../../model/spec/one-off.js'
 import type { Service } from '../../../../model/spec/service.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 
 /** A pre-deploy job is stopped with its service. */
-export function stopOf(view: Pick<View, 'service'>, { stopped, spec }: Service): Service['stopped'] {
+export function stopOf(view: Pick<StoreView, 'service'>, { stopped, spec }: Service): Service['stopped'] {
   const parent = spec.labels?.[preDeployLabels.service]
   return parent === undefined ? stopped : view.service(parent)?.stopped
 }

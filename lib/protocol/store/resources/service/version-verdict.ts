@@ -14,7 +14,7 @@ import {
   wasUnobserved,
 } from '../../../../model/tasks/rollout.js'
 import { endedByNodeDeathOrStop, wasDisplaced } from '../../../../model/tasks/task.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { isCutOff } from '../routed/tunnels.js'
 import { sharesOf } from '../task/task-counts.js'
 import { portWaitOf } from './port-wait.js'
@@ -22,7 +22,7 @@ import { portWaitOf } from './port-wait.js'
 type VersionVerdict = RetainedVersion['verdict']
 
 /** A version is good only if it has run healthy: the leader has recorded that, or its tasks show it now. */
-export function verdictOnReplaced(view: View, service: Service, atMs: number): VersionVerdict {
+export function verdictOnReplaced(view: StoreView, service: Service, atMs: number): VersionVerdict {
   if (levelOf(view.cluster) < 5) return verdictBelowLevel5(view, service)
   const { id, rollout } = service
   if (rollout !== undefined && rollout.failed.length > (hasEnded(rollout) ? rollout.done : 0)) return 'failed'
@@ -54,13 +54,13 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
  * How long a task must have run. During a pause the leader counts no slot as done, and a silent node may hide a crash. So the
  * period must have ended longer ago than a node can be silent without being down.
  */
-function provingMs({ cluster }: View, { spec, rollout }: Service): number {
+function provingMs({ cluster }: StoreView, { spec, rollout }: Service): number {
   const isUncounted = levelOf(cluster) >= 8 && rollout?.phase === 'paused' && rollout.done === 0
   return (spec.update?.monitorMs ?? defaultMonitorMs) + (isUncounted ? (cluster?.settings.pauseToleranceMs ?? 0) : 0)
 }
 
 /** True if a task of version `first` or later passes its probes on a node that responds, and began to run by `latestMs`. */
-function runsHealthy(view: View, service: string, first: number, latestMs: number): boolean {
+function runsHealthy(view: StoreView, service: string, first: number, latestMs: number): boolean {
   return [...view.taskCounts(service).cohorts].some(
     ([specVersion, { shares, steadySince }]) =>
       specVersion >= first &&
@@ -70,13 +70,13 @@ function runsHealthy(view: View, service: string, first: number, latestMs: numbe
 }
 
 /** A service that relies on restarts to repeat its task may never run for long. */
-function hasCompleted(view: View, service: string): boolean {
+function hasCompleted(view: StoreView, service: string): boolean {
   for (const { observed } of view.tasksOfService(service)) if (observed === 'complete') return true
   return false
 }
 
 /** Older managers apply the same log, so these rules must not change. */
-function verdictBelowLevel5(view: View, { id, rollout, spec }: Service): VersionVerdict {
+function verdictBelowLevel5(view: StoreView, { id, rollout, spec }: Service): VersionVerdict {
   const taskCounts = view.taskCounts(id)
   const running = view.runningOfService(id).size > 0
   // Restoring a version skips its start gate, so the version must have passed that gate once.

@@ -2,14 +2,14 @@
 
 import type { Transfer } from '../../../../model/data/transfer.js'
 import { type StackNode, type StackRef, stackConstraintOf } from '../../../../model/stacks/stack-node.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { groupOf, slotsWithData } from '../transfer/queries.js'
 import { boundVolumesOfTask, volumeOwnerOf } from '../volume/queries.js'
 import { movableVolumesOfTask } from '../volume/slot-queries.js'
 import { membersOf, stackNodeOf } from './queries.js'
 
 /** The bindings of the services that run on the stack's node, wherever their data is. */
-export function bindingsOfStack(view: View, of: StackRef): readonly string[] {
+export function bindingsOfStack(view: StoreView, of: StackRef): readonly string[] {
   const ids = new Set(membersOf(view, of).flatMap(({ id, spec }) => (stackConstraintOf(spec) === undefined ? [] : id)))
   const names = slotsWithData(view)
     .filter(({ service }) => ids.has(service))
@@ -18,7 +18,7 @@ export function bindingsOfStack(view: View, of: StackRef): readonly string[] {
 }
 
 /** The bindings that have to leave the stack's node with the stack. */
-export function movingWith(view: View, stack: StackNode): readonly string[] {
+export function movingWith(view: StoreView, stack: StackNode): readonly string[] {
   const node = view.nodeByName(stack.node)?.id
   if (node === undefined) return []
   const here = bindingsOfStack(view, stack).filter((name) => volumeOwnerOf(view, name)?.node === node)
@@ -26,7 +26,7 @@ export function movingWith(view: View, stack: StackNode): readonly string[] {
 }
 
 /** A binding that the stack has got since its move began. */
-export function leftBehindWithStack(view: View, { stack, names }: Transfer): string | undefined {
+export function leftBehindWithStack(view: StoreView, { stack, names }: Transfer): string | undefined {
   const record = stack && stackNodeOf(view, stack)
   return record && movingWith(view, record).find((name) => !names.includes(name))
 }

@@ -7,7 +7,7 @@ import type { ResolvedServiceSpec, Service } from '../../../../model/spec/servic
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { onStackNode, type StackNode, type StackRef, stackNodesLevel } from '../../../../model/stacks/stack-node.js'
 import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import type { Tables } from '../../tables.js'
 import { specKey } from '../service/keys.js'
@@ -66,7 +66,7 @@ export const stackOps = {
 }
 
 /** Called before a service is written. Returns the spec to store. */
-export function joinStack(draft: Draft, spec: ResolvedServiceSpec): ResolvedServiceSpec {
+export function joinStack(draft: StoreDraft, spec: ResolvedServiceSpec): ResolvedServiceSpec {
   const { tables } = draft
   const [of, node] = [stackOfSpec(spec), nodeAfterWrite(tables, spec)]
   if (of === undefined || node === undefined) return spec
@@ -77,7 +77,7 @@ export function joinStack(draft: Draft, spec: ResolvedServiceSpec): ResolvedServ
 }
 
 /** Called after a service was removed. The record outlasts a change of mode, because a rollback may return to Compose mode. */
-export function leaveStack(draft: Draft, { spec, namespace }: Service): void {
+export function leaveStack(draft: StoreDraft, { spec, namespace }: Service): void {
   const of = { stack: spec.labels?.[stackLabel] ?? '', ...inNamespace(namespace) }
   if (draft.tables.stackNode(of) === undefined) return
   const isLast = ![...draft.tables.servicesIn(namespaceOf(of))].some((each) => each.spec.labels?.[stackLabel] === of.stack)
@@ -85,7 +85,7 @@ export function leaveStack(draft: Draft, { spec, namespace }: Service): void {
 }
 
 /** Called when a node leaves the cluster. A later node of the same name may be another machine. */
-export function loseProjectFiles(draft: Draft, node: string): void {
+export function loseProjectFiles(draft: StoreDraft, node: string): void {
   if (!stacksMayMove(draft.tables)) return
   for (const stack of composeStacks(draft.tables)) if (stack.node === node) relocate(draft, stack, node)
 }
@@ -100,7 +100,7 @@ export function awaitRebuild(tables: Tables, saved: readonly (StackRef & { reado
 }
 
 /** Called after a transfer has switched its bindings. The stacks that follow the data change their node in the same command. */
-export function followTransfer(draft: Draft, { kind, names, to, stack: moved }: Transfer): void {
+export function followTransfer(draft: StoreDraft, { kind, names, to, stack: moved }: Transfer): void {
   const { tables } = draft
   for (const stack of stacksMayMove(tables) ? composeStacks(tables) : []) {
     if (stack.node === to.nodeName) continue
@@ -111,19 +111,19 @@ export function followTransfer(draft: Draft, { kind, names, to, stack: moved }: 
   }
 }
 
-function relocate(draft: Draft, was: StackNode, node: string, has: readonly string[] = []): void {
+function relocate(draft: StoreDraft, was: StackNode, node: string, has: readonly string[] = []): void {
   const awaited = projectPathsOf(draft.tables, was).flatMap(({ path }) => (has.includes(path) ? [] : path))
   writeAwaited(draft, { ...was, node }, awaited)
   rewriteSpecs(draft, was, node)
 }
 
-function writeAwaited(draft: Draft, { inBackup: before = [], ...stack }: StackNode, awaited: readonly string[]): void {
+function writeAwaited(draft: StoreDraft, { inBackup: before = [], ...stack }: StackNode, awaited: readonly string[]): void {
   const inBackup = before.filter((path) => awaited.includes(path))
   writeStack(draft, { ...stack, awaited, ...(inBackup.length > 0 && { inBackup }) })
 }
 
 /** Placement reads the resolved specs of all versions that are in use. The users' specs and their versions stay as they are. */
-function rewriteSpecs(draft: Draft, stack: StackNode, node: string): void {
+function rewriteSpecs(draft: StoreDraft, stack: StackNode, node: string): void {
   const { tables } = draft
   for (const { id, specVersion, kept = [] } of membersOf(tables, stack)) {
     const versions = [specVersion, ...kept.map((each) => each.specVersion), ...tables.taskCounts(id).cohorts.keys()]
@@ -135,6 +135,6 @@ function rewriteSpecs(draft: Draft, stack: StackNode, node: string): void {
   }
 }
 
-function writeStack(writer: Draft | Tables, record: StackNode): void {
+function writeStack(writer: StoreDraft | Tables, record: StackNode): void {
   writer.write({ kind: 'stackNode', key: stackKey(record), record })
 }

@@ -18,7 +18,7 @@ import {
   stackNodesLevel,
 } from '../../../../model/stacks/stack-node.js'
 import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { rebuildHold } from '../cluster/rebuild.js'
 import type { SlotRef } from '../volume/queries.js'
 import { stackKey } from './rows.js'
@@ -34,7 +34,7 @@ export interface ProjectPath {
   readonly isSkipped: boolean
 }
 
-export function stacksMayMove(view: View): boolean {
+export function stacksMayMove(view: StoreView): boolean {
   return levelOf(view.cluster) >= stackNodesLevel
 }
 
@@ -45,12 +45,12 @@ export function stackOfSpec(spec: ResolvedServiceSpec): StackRef | undefined {
 }
 
 /** The stack's services that are in Compose mode. */
-export function membersOf(view: View, of: StackRef): readonly Service[] {
+export function membersOf(view: StoreView, of: StackRef): readonly Service[] {
   return [...view.servicesIn(namespaceOf(of))].filter(({ spec }) => composeStackOf(spec) === of.stack)
 }
 
 /** The stack's record, or for a stack that an earlier release has deployed, what its labels say. */
-export function stackNodeOf(view: View, of: StackRef): StackNode | undefined {
+export function stackNodeOf(view: StoreView, of: StackRef): StackNode | undefined {
   const record = view.stackNode(of)
   if (record !== undefined) return record
   // A service that the files no longer name may have missed a change of the node.
@@ -60,7 +60,7 @@ export function stackNodeOf(view: View, of: StackRef): StackNode | undefined {
 }
 
 /** The stacks of all namespaces that have services in Compose mode. */
-export function composeStacks(view: View): readonly StackNode[] {
+export function composeStacks(view: StoreView): readonly StackNode[] {
   const stacks = new Map<string, StackRef>()
   for (const { spec, namespace } of view.services()) {
     const stack = composeStackOf(spec)
@@ -71,13 +71,13 @@ export function composeStacks(view: View): readonly StackNode[] {
 }
 
 /** The stack whose node decides where the spec runs. Undefined if the file places the service. */
-export function followedStackOf(view: View, spec: ResolvedServiceSpec): StackNode | undefined {
+export function followedStackOf(view: StoreView, spec: ResolvedServiceSpec): StackNode | undefined {
   const of = stackConstraintOf(spec) === undefined ? undefined : stackOfSpec(spec)
   return of && stackNodeOf(view, of)
 }
 
 /** A node that is merely down keeps its stack. */
-export function hasLostItsNode(view: View, { node }: StackNode): boolean {
+export function hasLostItsNode(view: StoreView, { node }: StackNode): boolean {
   return view.nodeByName(node) === undefined
 }
 
@@ -85,7 +85,7 @@ export function hasLostItsNode(view: View, { node }: StackNode): boolean {
  * The node of a spec's stack once the spec is written. A stack stays where it is, so that a rollback does not return to an
  * earlier node. The spec decides only if the stack's node is gone or the stack had left the mode, and never for a removed node.
  */
-export function nodeAfterWrite(view: View, spec: ResolvedServiceSpec): string | undefined {
+export function nodeAfterWrite(view: StoreView, spec: ResolvedServiceSpec): string | undefined {
   const of = stacksMayMove(view) ? stackOfSpec(spec) : undefined
   if (of === undefined) return undefined
   const [present, named = ''] = [stackNodeOf(view, of), spec.labels[modeLabels.node]]
@@ -95,12 +95,12 @@ export function nodeAfterWrite(view: View, spec: ResolvedServiceSpec): string | 
 }
 
 /** The spec as it would be stored. */
-export function placedWithStack(view: View, spec: ResolvedServiceSpec): ResolvedServiceSpec {
+export function placedWithStack(view: StoreView, spec: ResolvedServiceSpec): ResolvedServiceSpec {
   const node = nodeAfterWrite(view, spec)
   return node === undefined ? spec : onStackNode(spec, node)
 }
 
-export function projectPathsOf(view: View, of: StackRef): readonly ProjectPath[] {
+export function projectPathsOf(view: StoreView, of: StackRef): readonly ProjectPath[] {
   const specs = membersOf(view, of).flatMap((service) => {
     const spec = view.spec(service.id, service.specVersion)
     return spec === undefined ? [] : { service, spec }
@@ -122,12 +122,12 @@ export function projectPathsOf(view: View, of: StackRef): readonly ProjectPath[]
 }
 
 /** Why the task gets no node. Undefined unless a rebuild or its stack holds it back. */
-export function placementHold(view: View, task: SlotRef): string | undefined {
+export function placementHold(view: StoreView, task: SlotRef): string | undefined {
   return rebuildHold(view, task) ?? stackHold(view, task)
 }
 
 /** Without its project files, a container would be rejected, or would start with empty directories. */
-function stackHold(view: View, { service, specVersion }: SlotRef): string | undefined {
+function stackHold(view: StoreView, { service, specVersion }: SlotRef): string | undefined {
   const spec = view.spec(service, specVersion)
   const of = spec && stackOfSpec(spec)
   const record = of && view.stackNode(of)
@@ -146,14 +146,14 @@ function stackHold(view: View, { service, specVersion }: SlotRef): string | unde
 }
 
 /** Stand for the project files that backups should hold. Empty below level 8. */
-export function projectChecksums(view: View): readonly number[] {
+export function projectChecksums(view: StoreView): readonly number[] {
   return (stacksMayMove(view) ? composeStacks(view) : []).flatMap((stack) =>
     projectPathsOf(view, stack).flatMap(({ path, isSkipped }) => (isSkipped ? [] : checksumOfFiles({ ...stack, path }))),
   )
 }
 
 /** The stacks that a rebuild has yet to give a node or their project files. */
-export function stacksInRebuild(view: View): readonly StackNode[] {
+export function stacksInRebuild(view: StoreView): readonly StackNode[] {
   return [...view.stackNodes()].flatMap((stack) => {
     if (stack.inBackup === undefined || membersOf(view, stack).length === 0) return []
     const inBackup = projectPathsOf(view, stack).flatMap(({ path }) => (stack.inBackup?.includes(path) ? path : []))

@@ -9,10 +9,10 @@ import { levelOf } from '../../../../model/level.js'
 import { readTaskReason } from '../../../../model/reasons/read-task.js'
 import { changesHealth, isDelayed, isUnready } from '../../../../model/spec/health.js'
 import { replicasMax } from '../../../../model/spec/mode.js'
-import { canAdvance, isTerminal, rank, type Task, taskStates } from '../../../../model/tasks/task.js'
+import { canAdvance, isTerminal, type Task, taskStateRank, taskStates } from '../../../../model/tasks/task.js'
 import { reasonLevel, type TaskStatus, withStatus } from '../../../../model/tasks/task-status.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { canClaimAddresses, claimAddresses, releaseAddresses } from '../routed/ops.js'
 import { forgetSpecIfUnused } from '../service/forget-spec.js'
@@ -99,7 +99,7 @@ export const taskOps = {
     for (const [index, handle] of tasks.entries()) {
       const task = draft.tables.task(handle)
       const node = draft.tables.node(nodes[index] as string)
-      if (task === undefined || task.observed !== 'pending' || rank(task.desired) > rank('running')) continue
+      if (task === undefined || task.observed !== 'pending' || taskStateRank(task.desired) > taskStateRank('running')) continue
       if (node === undefined || node.state !== 'ready' || node.availability !== 'active') continue
       const [owner] = volumeOwnersOfTask(draft.tables, task)
       if (!canClaimAddresses(draft, task, node.id) || !claimVolumes(draft, task, node)) continue
@@ -111,7 +111,7 @@ export const taskOps = {
   'tasks.desire': operation({ level: 1, fields: { tasks: handles, desired } }, (draft, { tasks, desired }) => {
     for (const handle of tasks) {
       const task = draft.tables.task(handle)
-      if (task === undefined || rank(desired) <= rank(task.desired)) continue
+      if (task === undefined || taskStateRank(desired) <= taskStateRank(task.desired)) continue
       const record: Task = { ...task, desired, version: draft.version }
       // On Node 20, a spread with a further key would give every record a hidden class of its own.
       const isTimed = desired === 'shutdown' && isBeingRelieved(draft, task)
@@ -168,17 +168,17 @@ export const taskOps = {
 }
 
 /** Older managers drop `reason` when they decode an entry. While the cluster may have one, all managers go by the text. */
-function atLevel<T extends TaskStatus>({ tables }: Draft, update: T): T {
+function atLevel<T extends TaskStatus>({ tables }: StoreDraft, update: T): T {
   return levelOf(tables.cluster) >= reasonLevel ? update : withStatus(update, { message: update.message })
 }
 
 /** The other task of an exchange waits for this task to end. That wait must count from the stop, not from its own creation. */
-function isBeingRelieved({ tables }: Draft, task: Task): boolean {
+function isBeingRelieved({ tables }: StoreDraft, task: Task): boolean {
   if (levelOf(tables.cluster) < 3 || isTerminal(task.observed)) return false
   return [...tables.tasksOfSlot(task.service, task.slot)].some((other) => other !== task && !isTerminal(other.observed))
 }
 
-function observed(draft: Draft, task: Task, update: Omit<TaskObservation, 'task'>, node = task.node): void {
+function observed(draft: StoreDraft, task: Task, update: Omit<TaskObservation, 'task'>, node = task.node): void {
   const record = withStatus(task, update, {
     node,
     observed: update.state,

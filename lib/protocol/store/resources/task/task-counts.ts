@@ -4,17 +4,17 @@
  */
 
 import { isFailing } from '../../../../model/spec/health.js'
-import { isTerminal, rank, type Task } from '../../../../model/tasks/task.js'
+import { isTerminal, type Task, taskStateRank } from '../../../../model/tasks/task.js'
 
 /** Slot numbers. Iteration is ascending, and skips the slots that are deleted meanwhile. */
-export interface Slots extends Iterable<number> {
+export interface SlotNumbers extends Iterable<number> {
   readonly size: number
   /** Much cheaper to copy. */
   readonly unordered: ReadonlySet<number>
 }
 
 /** The unfinished tasks of one spec version of a service on one node. */
-export interface Share {
+export interface NodeVersionTasks {
   readonly service: string
   readonly specVersion: number
   readonly node: string
@@ -23,13 +23,13 @@ export interface Share {
   /** Tasks that have not ended and are not being stopped. */
   readonly meantToRun: number
   /** The steady slots whose running task belongs to this share. */
-  readonly steady: Slots
+  readonly steady: SlotNumbers
 }
 
 /** The unfinished tasks of one spec version of a service. */
-export interface Cohort {
+export interface VersionTasks {
   /** By node id. */
-  readonly shares: ReadonlyMap<string, Share>
+  readonly shares: ReadonlyMap<string, NodeVersionTasks>
   /** The number of steady slots, by the time at which their task began to run. */
   readonly steadySince: ReadonlyMap<number, number>
 }
@@ -40,24 +40,24 @@ export interface TaskCounts {
   readonly revision: number
   readonly steadyCount: number
   /** Slots that have tasks and are not steady. */
-  readonly unsteady: Slots
+  readonly unsteady: SlotNumbers
   /** The unsteady slots that are not new. A slot is new if its only task should run, and has not got that far. */
-  readonly eventful: Slots
+  readonly eventful: SlotNumbers
   /** The number of new slots, by spec version. */
   readonly newByVersion: ReadonlyMap<number, number>
   /** The slots in which a task waits for a node. */
-  readonly pending: Slots
+  readonly pending: SlotNumbers
   /** By spec version. */
-  readonly cohorts: ReadonlyMap<number, Cohort>
+  readonly cohorts: ReadonlyMap<number, VersionTasks>
   /** Steady slots by their number of ended tasks, from 1. */
-  readonly histories: ReadonlyMap<number, Slots>
+  readonly histories: ReadonlyMap<number, SlotNumbers>
   /** The number of tasks that wait for a node. */
   readonly pendingCount: number
   /** Tasks in the state `failed` or `rejected`. */
   readonly failures: ReadonlySet<Task>
 }
 
-class SlotSet implements Slots {
+class SlotSet implements SlotNumbers {
   readonly #slots = new Set<number>()
   /** Reset when a slot is added. Deleted slots stay in it, so that taking the lowest slot repeatedly never sorts again. */
   #sorted: Uint32Array | undefined
@@ -86,13 +86,13 @@ class SlotSet implements Slots {
   }
 }
 
-interface OpenShare extends Share {
+interface OpenShare extends NodeVersionTasks {
   holding: number
   meantToRun: number
   readonly steady: SlotSet
 }
 
-interface OpenCohort extends Cohort {
+interface OpenCohort extends VersionTasks {
   readonly shares: Map<string, OpenShare>
   readonly steadySince: Map<number, number>
 }
@@ -109,10 +109,10 @@ export class TaskCounter implements TaskCounts {
   readonly cohorts = new Map<number, OpenCohort>()
   readonly histories = new Map<number, SlotSet>()
   readonly failures = new Set<Task>()
-  readonly #byNode: Map<string, Set<Share>>
+  readonly #byNode: Map<string, Set<NodeVersionTasks>>
 
   /** @param byNode The shares of all services by node id. This service's shares are added and deleted. */
-  constructor(byNode: Map<string, Set<Share>>) {
+  constructor(byNode: Map<string, Set<NodeVersionTasks>>) {
     this.#byNode = byNode
   }
 
@@ -140,7 +140,7 @@ export class TaskCounter implements TaskCounts {
   /** Returns whether the slot is new. */
   #countNew(tasks: readonly Task[], by: 1 | -1): boolean {
     const task = tasks.length === 1 ? tasks[0] : undefined
-    if (task?.desired !== 'running' || rank(task.observed) >= rank('running')) return false
+    if (task?.desired !== 'running' || taskStateRank(task.observed) >= taskStateRank('running')) return false
     addTo(this.newByVersion, task.specVersion, by)
     return true
   }
@@ -183,12 +183,12 @@ export class TaskCounter implements TaskCounts {
     if (share === undefined) {
       share = { service, specVersion, node, holding: 0, meantToRun: 0, steady: new SlotSet() }
       shares.set(node, share)
-      this.#byNode.set(node, (this.#byNode.get(node) ?? new Set<Share>()).add(share))
+      this.#byNode.set(node, (this.#byNode.get(node) ?? new Set<NodeVersionTasks>()).add(share))
     }
     return share
   }
 
-  #drop(share: Share): void {
+  #drop(share: NodeVersionTasks): void {
     const { shares } = this.#cohortOf(share.specVersion)
     shares.delete(share.node)
     if (shares.size === 0) this.cohorts.delete(share.specVersion)
@@ -221,6 +221,6 @@ export function steadyTaskOf(tasks: readonly Task[]): Task | undefined {
 }
 
 /** All shares of a service. */
-export function* sharesOf({ cohorts }: TaskCounts): Generator<Share> {
+export function* sharesOf({ cohorts }: TaskCounts): Generator<NodeVersionTasks> {
   for (const { shares } of cohorts.values()) yield* shares.values()
 }

@@ -3,7 +3,7 @@
 import { parseTaskId, type Task } from '../../../../model/tasks/task.js'
 import { namespaceOf } from '../../../../model/tenants/namespace.js'
 import { SortedTable } from '../../collections/sorted-table.js'
-import { addTo, type Share, TaskCounter, type TaskCounts } from './task-counts.js'
+import { addTo, type NodeVersionTasks, TaskCounter, type TaskCounts } from './task-counts.js'
 
 interface Slot {
   /** Kept after the slot's tasks are deleted, so that a generation is never reused. */
@@ -37,7 +37,7 @@ export class TaskIndex {
   readonly #byHandle = new Map<number, Task>()
   readonly #byService = new SortedTable<ServiceSlots>()
   readonly #byNode = new Map<string, NodeTasks>()
-  readonly #shares = new Map<string, Set<Share>>()
+  readonly #shares = new Map<string, Set<NodeVersionTasks>>()
   /** The ids of the services that have tasks. */
   readonly #byNamespace = new Map<string, Set<string>>()
 
@@ -174,7 +174,7 @@ export class TaskIndex {
     return this.#byService.get(service)?.taskCounts ?? noTasks
   }
 
-  sharesOfNode(node: string): Iterable<Share> {
+  sharesOfNode(node: string): Iterable<NodeVersionTasks> {
     return this.#shares.get(node) ?? []
   }
 

@@ -5,24 +5,24 @@ import { isRunCopy } from '../../../../model/data/copy-volume.js'
 import { type DataCopy, isActive, liesApart, type Transfer } from '../../../../model/data/transfer.js'
 import { describeData, shellName, sourceOf } from '../../../../model/data/volume.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
-import type { View } from '../../view.js'
+import type { StoreDraft } from '../../draft.js'
+import type { StoreView } from '../../view.js'
 import { activeTransferOf, occupantOf } from './queries.js'
 
-export function writeTransfer(draft: Draft, record: Transfer): void {
+export function writeTransfer(draft: StoreDraft, record: Transfer): void {
   draft.write({ kind: 'transfer', key: record.id, record })
 }
 
-export function writeDataCopy(draft: Draft, record: DataCopy): void {
+export function writeDataCopy(draft: StoreDraft, record: DataCopy): void {
   draft.write({ kind: 'spare', key: record.id, record })
 }
 
-export function enterPhase(draft: Draft, was: Transfer, phase: Transfer['phase'], reason = ''): void {
+export function enterPhase(draft: StoreDraft, was: Transfer, phase: Transfer['phase'], reason = ''): void {
   writeTransfer(draft, { ...was, phase, pass: was.pass + 1, reason, phaseAtMs: draft.atMs })
 }
 
 /** What the target has got is to be deleted. Data that a restore has begun to overwrite stays, and its binding says so. */
-export function abandon(draft: Draft, transfer: Transfer, phase: 'failed' | 'cancelled', reason: string): void {
+export function abandonTransfer(draft: StoreDraft, transfer: Transfer, phase: 'failed' | 'cancelled', reason: string): void {
   const { id, kind, names, parts, to, namespace } = transfer
   enterPhase(draft, transfer, phase, reason)
   const sources = parts.flatMap(({ source, overwrites }) => (overwrites ? [] : source))
@@ -32,36 +32,36 @@ export function abandon(draft: Draft, transfer: Transfer, phase: 'failed' | 'can
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the data is being moved or restored */
-export function rejectBusy(view: View, names: readonly string[]): void {
+export function rejectBusy(view: StoreView, names: readonly string[]): void {
   const other = activeTransferOf(view, names)
-  if (other !== undefined && other.kind !== 'copy') throw busy(other)
+  if (other !== undefined && other.kind !== 'copy') throw transferBusyError(other)
 }
 
-export function busy({ kind, names: [name = ''], to }: Transfer): SkeinError {
+export function transferBusyError({ kind, names: [name = ''], to }: Transfer): SkeinError {
   const message = `a ${kind} of the ${describeData(name)} to ${to.nodeName} is under way; wait for it, or run \`skein volume move ${shellName(name)} --cancel\``
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is being transferred', reason: 'in-progress' })
 }
 
 /** Ends what concerns the data's present location: a copy, and the wait of an earlier move. @throws {SkeinError} as `rejectBusy` */
-export function makeWay(draft: Draft, names: readonly string[]): void {
+export function makeWay(draft: StoreDraft, names: readonly string[]): void {
   for (const transfer of [...draft.tables.transfers()]) {
     if (!transfer.names.some((name) => names.includes(name))) continue
     if (transfer.phase === 'starting')
       enterPhase(draft, transfer, 'cancelled', 'another command came before its tasks were healthy')
-    else if (isActive(transfer) && transfer.kind !== 'copy') throw busy(transfer)
-    else if (isActive(transfer)) abandon(draft, transfer, 'cancelled', 'the data is given another place')
+    else if (isActive(transfer) && transfer.kind !== 'copy') throw transferBusyError(transfer)
+    else if (isActive(transfer)) abandonTransfer(draft, transfer, 'cancelled', 'the data is given another place')
   }
 }
 
 /** The bound data no longer stems from a move's source, so a healthy task says nothing about that source. */
-export function keepSources(draft: Draft, names: readonly string[]): void {
+export function keepSources(draft: StoreDraft, names: readonly string[]): void {
   for (const copy of [...draft.tables.dataCopies()])
     if (copy.kind === 'source' && !copy.isDropped && copy.names.some((name) => names.includes(name)))
       writeDataCopy(draft, { ...copy, kind: 'replaced' })
 }
 
 /** Called before an operator binds the name to a node, or forgets it. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function beforeRebinding(draft: Draft, name: string, node?: string): void {
+export function beforeRebinding(draft: StoreDraft, name: string, node?: string): void {
   makeWay(draft, [name])
   keepSources(draft, [name])
   // Such an upload must not become the data later.
@@ -69,7 +69,7 @@ export function beforeRebinding(draft: Draft, name: string, node?: string): void
     if (copy.isInPlace && copy.node !== node && copy.names.includes(name)) writeDataCopy(draft, { ...copy, isDropped: true })
   const occupant = node === undefined ? undefined : occupantOf(draft.tables, node, sourceOf(name))
   if (occupant === undefined) return
-  if ('phase' in occupant) throw busy(occupant)
+  if ('phase' in occupant) throw transferBusyError(occupant)
   if (occupant.isInPlace && !occupant.isDropped) {
     const message = `the ${describeData(name)} on ${occupant.nodeName} is half restored; repeat the restore, or delete that with \`skein volume discard ${occupant.id}\``
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is being transferred', reason: 'data-unavailable' })
@@ -82,7 +82,7 @@ export function beforeRebinding(draft: Draft, name: string, node?: string): void
 }
 
 /** A later namespace of the same name must not see these copies. */
-export function dropUndoCopiesIn(draft: Draft, namespace: string): void {
+export function dropUndoCopiesIn(draft: StoreDraft, namespace: string): void {
   for (const copy of [...draft.tables.dataCopies()])
     if ((copy.isUndo || copy.retired || isRunCopy(copy)) && copy.namespace === namespace)
       writeDataCopy(draft, { ...copy, isDropped: true })

@@ -4,13 +4,13 @@ import { canRevert, firstLegOf, isMidway, legIdOf, undoRetentionMs } from '../..
 import { type DataCopy, isActive, isWithin, type Transfer } from '../../../../model/data/transfer.js'
 import { sourceOf } from '../../../../model/data/volume.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
-import type { View } from '../../view.js'
+import type { StoreDraft } from '../../draft.js'
+import type { StoreView } from '../../view.js'
 import { writeBinding } from '../volume/ops.js'
-import { abandon, enterPhase, writeDataCopy } from './ends.js'
+import { abandonTransfer, enterPhase, writeDataCopy } from './ends.js'
 
 /** The last pass of `fetch`, `save` or `revert` is on the target's disk. */
-export function endLeg(draft: Draft, was: Transfer, sizeBytes: number): void {
+export function endLeg(draft: StoreDraft, was: Transfer, sizeBytes: number): void {
   const { leg, phase, outcome, safeguards: { saved = [] } = {} } = was
   if (leg === 'fetch') enterPhase(draft, { ...was, leg: firstLegOf({ isStaged: false, saved }) }, phase)
   if (leg === 'save' && phase === 'syncing') {
@@ -22,11 +22,11 @@ export function endLeg(draft: Draft, was: Transfer, sizeBytes: number): void {
   for (const binding of namesIn(was, saved).flatMap((name) => draft.tables.volume(name) ?? []))
     writeBinding(draft, { ...binding, awaits: undefined })
   dropCopy(draft, was, 'save')
-  abandon(draft, was, outcome.phase, [outcome.reason, 'the earlier data is back in place'].filter(Boolean).join('; '))
+  abandonTransfer(draft, was, outcome.phase, [outcome.reason, 'the earlier data is back in place'].filter(Boolean).join('; '))
 }
 
 /** Goes on without an undo copy, for which the disk has no space. */
-export function forgoUndo(draft: Draft, was: Transfer, warning: string): void {
+export function forgoUndo(draft: StoreDraft, was: Transfer, warning: string): void {
   if (was.safeguards === undefined || was.leg !== 'save') return
   dropCopy(draft, was, 'save')
   const [safeguards, warnings] = [{ ...was.safeguards, saved: [] }, [...(was.warnings ?? []), warning]]
@@ -34,7 +34,7 @@ export function forgoUndo(draft: Draft, was: Transfer, warning: string): void {
 }
 
 /** Ends a restore with safeguards before its switch. Half-written data that is still wanted is first replaced by the undo copy. */
-export function abandonRestore(draft: Draft, was: Transfer, phase: 'failed' | 'cancelled', reason: string): void {
+export function abandonRestore(draft: StoreDraft, was: Transfer, phase: 'failed' | 'cancelled', reason: string): void {
   const isWanted = draft.tables.node(was.to.node) !== undefined && !draft.tables.namespace(was.namespace ?? '')?.isPurging
   // Giving up midway leaves the tasks waiting, so a cancellation counts only if the restore is held up anyway.
   const mayGiveUp = phase === 'cancelled' ? was.reason !== '' : was.leg === 'write'
@@ -47,36 +47,41 @@ export function abandonRestore(draft: Draft, was: Transfer, phase: 'failed' | 'c
     if (used?.kind === 'upload') writeDataCopy(draft, { ...used, isDropped: true })
     enterPhase(draft, { ...was, leg: 'revert', outcome: { phase, reason } }, 'syncing')
   } else
-    abandon(draft, was, phase, isMidway(was) ? reason || 'the data is incomplete, so its tasks wait for another restore' : reason)
+    abandonTransfer(
+      draft,
+      was,
+      phase,
+      isMidway(was) ? reason || 'the data is incomplete, so its tasks wait for another restore' : reason,
+    )
 }
 
 /** Called at the switch, from which the undo copy's time counts. */
-export function settleCopies(draft: Draft, transfer: Transfer): void {
+export function settleCopies(draft: StoreDraft, transfer: Transfer): void {
   if (transfer.safeguards?.isStaged) dropCopy(draft, transfer, 'fetch')
   const undo = draft.tables.dataCopy(legIdOf(transfer.id, 'save'))
   if (undo?.isUndo) writeDataCopy(draft, { ...undo, expiresAtMs: draft.atMs + undoRetentionMs })
 }
 
 /** From here on the tasks wait, until a restore or its revert has ended. */
-export function markOverwritten(draft: Draft, transfer: Transfer): void {
+export function markOverwritten(draft: StoreDraft, transfer: Transfer): void {
   const sources = transfer.parts.flatMap(({ source, overwrites }) => (overwrites ? source : []))
   for (const was of namesIn(transfer, sources).flatMap((name) => draft.tables.volume(name) ?? []))
     writeBinding(draft, { ...was, hasData: true, awaits: 'restore' })
 }
 
 /** The undo copy that a restore has kept, or is about to keep. */
-export function undoCopyOf(view: View, transfer: Transfer): DataCopy | undefined {
+export function undoCopyOf(view: StoreView, transfer: Transfer): DataCopy | undefined {
   const retained = view.dataCopy(legIdOf(transfer.id, 'save'))
   if (retained !== undefined) return retained.isUndo && !retained.isDropped ? retained : undefined
   const planned = copyOf({ atMs: transfer.startedAtMs }, transfer, 'save')
   return isActive(transfer) && planned.names.length > 0 ? { ...planned, isUndo: true } : undefined
 }
 
-function dropCopy(draft: Draft, transfer: Transfer, leg: 'fetch' | 'save'): void {
+function dropCopy(draft: StoreDraft, transfer: Transfer, leg: 'fetch' | 'save'): void {
   writeDataCopy(draft, { ...copyOf(draft, transfer, leg), isDropped: true })
 }
 
-function copyOf({ atMs }: Pick<Draft, 'atMs'>, transfer: Transfer, leg: 'fetch' | 'save'): DataCopy {
+function copyOf({ atMs }: Pick<StoreDraft, 'atMs'>, transfer: Transfer, leg: 'fetch' | 'save'): DataCopy {
   const { id, parts, safeguards, to, namespace } = transfer
   const sources = leg === 'save' ? (safeguards?.saved ?? []) : parts.map(({ source }) => source)
   const names = namesIn(transfer, sources)

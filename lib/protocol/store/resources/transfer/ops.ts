@@ -10,7 +10,7 @@ import {
   type DataCopy,
   isActive,
   type NodeRef,
-  overlaps,
+  sourcesOverlap,
   type Transfer,
   type TransferPlan,
 } from '../../../../model/data/transfer.js'
@@ -19,12 +19,12 @@ import { pinsLevel } from '../../../../model/data/volume-backup.js'
 import { stackNodesLevel } from '../../../../model/stacks/stack-node.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import { operation } from '../../operation.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
 import { namespaceOfData, volumeOwnerOf } from '../volume/queries.js'
 import { holdForTransfer } from '../volume/slot-ops.js'
-import { abandon, busy, enterPhase, makeWay, writeDataCopy, writeTransfer } from './ends.js'
+import { abandonTransfer, enterPhase, makeWay, transferBusyError, writeDataCopy, writeTransfer } from './ends.js'
 import { abandonRestore, endLeg, forgoUndo, markOverwritten } from './legs.js'
 import { pinCopy } from './pins.js'
 import { activeTransferOf, copiesDisplacedBy, isInUse, nodeOfCopy, occupantOf, standsFor } from './queries.js'
@@ -177,7 +177,7 @@ export const transferOps = {
     (draft, op) => {
       const was = draft.tables.transfer(op.id)
       if (was === undefined || !isActive(was)) return
-      if (was.leg === undefined) abandon(draft, was, op.as, op.reason)
+      if (was.leg === undefined) abandonTransfer(draft, was, op.as, op.reason)
       else abandonRestore(draft, was, op.as, op.reason)
     },
   ),
@@ -244,11 +244,11 @@ export const transferOps = {
 }
 
 /** The engines were asked before this command, and the tables may have changed since. @throws {SkeinError} */
-export function checkPlan(view: View, plan: TransferPlan): void {
+export function checkPlan(view: StoreView, plan: TransferPlan): void {
   const { id, kind, names, parts, from, to } = plan
   const [name = ''] = names
   const other = activeTransferOf(view, names)
-  if (other !== undefined && (kind === 'copy' || other.kind !== 'copy')) throw busy(other)
+  if (other !== undefined && (kind === 'copy' || other.kind !== 'copy')) throw transferBusyError(other)
   const copy = view.dataCopy(plan.spare ?? '')
   const isThere =
     plan.spare === undefined
@@ -267,25 +267,29 @@ export function checkPlan(view: View, plan: TransferPlan): void {
 }
 
 /** @param besides The bindings that may have the location. @param own The data copy that may have it. */
-function rejectTaken(view: View, to: NodeRef, source: string, besides: readonly string[] = [], own?: DataCopy): void {
+function rejectTaken(view: StoreView, to: NodeRef, source: string, besides: readonly string[] = [], own?: DataCopy): void {
   const occupant = occupantOf(view, to.node, source)
   const isBound = boundOn(view, to.node, source, besides) !== undefined
-  if (isBound || (occupant !== undefined && occupant !== own)) throw taken(source, to.nodeName)
+  if (isBound || (occupant !== undefined && occupant !== own)) throw volumeExistsError(source, to.nodeName)
 }
 
-export function taken(source: string, nodeName: string, hint = 'remove or rename it there, or choose another node'): SkeinError {
+export function volumeExistsError(
+  source: string,
+  nodeName: string,
+  hint = 'remove or rename it there, or choose another node',
+): SkeinError {
   const name = source.startsWith('/') ? `${source}@` : source
   const message = `${nodeName} already has a ${describeData(name)}; ${hint}`
   return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'volume', name: describeData(name).replace(/^\S+ /, '') })
 }
 
-function boundOn(view: View, node: string, source: string, besides: readonly string[] = []): string | undefined {
+function boundOn(view: StoreView, node: string, source: string, besides: readonly string[] = []): string | undefined {
   return Array.from([...view.volumes(), ...view.automaticVolumes()], ({ name }) => name).find(
-    (name) => overlaps(sourceOf(name), source) && volumeOwnerOf(view, name)?.node === node && !besides.includes(name),
+    (name) => sourcesOverlap(sourceOf(name), source) && volumeOwnerOf(view, name)?.node === node && !besides.includes(name),
   )
 }
 
-function atPass(view: View, id: string, pass: number): Transfer {
+function atPass(view: StoreView, id: string, pass: number): Transfer {
   const transfer = view.transfer(id)
   if (transfer?.pass !== pass || !isActive(transfer)) throw superseded(id)
   return transfer

@@ -2,13 +2,13 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { isActive, sharesName } from '../../../../model/data/transfer.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
 import { writeDataCopy, writeTransfer } from './ends.js'
 import { copiesDisplacedBy, isRetainedSnapshot } from './queries.js'
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_OVER_QUOTA */
-export function pinCopy(draft: Draft, id: string, isPinned: boolean): void {
+export function pinCopy(draft: StoreDraft, id: string, isPinned: boolean): void {
   const { tables } = draft
   const running = [...tables.transfers()].filter((each) => isActive(each) && each.keep !== undefined)
   const [copy, transfer] = [tables.dataCopy(id), running.find((each) => each.id === id)]

@@ -10,20 +10,20 @@ import {
   isWithin,
   liesApart,
   outermostOf,
-  overlaps,
   sharesName,
+  sourcesOverlap,
   type Transfer,
 } from '../../../../model/data/transfer.js'
 import { isPath, keyOf, sourceOf } from '../../../../model/data/volume.js'
 import { engineDriverOf } from '../../../../model/nodes/driver-status.js'
 import { isTerminal, type Task } from '../../../../model/tasks/task.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { knowsDisks } from '../disk/queries.js'
 import { boundVolumesOfTask, dataOfTask, type SlotRef, volumeOwnerOf } from '../volume/queries.js'
 import { movableVolumesOfTask, slotVolumesOf } from '../volume/slot-queries.js'
 
 /** The slots with mounts or own volumes that run, or may: each live task, and each slot under its service's current spec. */
-export function slotsWithData(view: View): readonly SlotRef[] {
+export function slotsWithData(view: StoreView): readonly SlotRef[] {
   const slots: SlotRef[] = []
   for (const service of new Set([...view.servicesOfTasks(), ...Array.from(view.services(), ({ id }) => id)])) {
     const record = view.service(service)
@@ -43,19 +43,19 @@ export function slotsWithData(view: View): readonly SlotRef[] {
 }
 
 /** Adds the bindings on the node whose paths overlap these, and those in `sets` that share a name with them. Sorted. */
-export function closureOf(view: View, names: readonly string[], node: string, sets: readonly (readonly string[])[] = []) {
+export function closureOf(view: StoreView, names: readonly string[], node: string, sets: readonly (readonly string[])[] = []) {
   const isHere = (name: string): boolean => volumeOwnerOf(view, name)?.node === node
   const paths = Array.from(view.volumes(), ({ name }) => name).filter((name) => isPath(name) && isHere(name))
   const all = new Set(names)
   for (const name of all) {
-    for (const other of isPath(name) ? paths : []) if (overlaps(sourceOf(name), sourceOf(other))) all.add(other)
+    for (const other of isPath(name) ? paths : []) if (sourcesOverlap(sourceOf(name), sourceOf(other))) all.add(other)
     for (const set of sets) if (set.includes(name)) for (const other of set.filter(isHere)) all.add(other)
   }
   return [...all].sort()
 }
 
 /** The bindings that can only leave the node together. */
-export function groupOf(view: View, names: readonly string[], node: string): readonly string[] {
+export function groupOf(view: StoreView, names: readonly string[], node: string): readonly string[] {
   const sets = slotsWithData(view).map((slot) => [
     ...new Set([...boundVolumesOfTask(view, slot), ...movableVolumesOfTask(view, slot).map(({ name }) => name)]),
   ])
@@ -68,12 +68,12 @@ export function groupOf(view: View, names: readonly string[], node: string): rea
 }
 
 /** What has to be copied of these bindings. */
-export function sourcesWithData(view: View, names: readonly string[]): readonly string[] {
+export function sourcesWithData(view: StoreView, names: readonly string[]): readonly string[] {
   return outermostOf(names.filter((name) => view.volume(name)?.hasData && view.volume(name)?.awaits !== 'creation'))
 }
 
 /** A binding that a move would leave behind, because the services have changed since it began. */
-export function leftBehindBy(view: View, { names, parts, from }: Transfer): string | undefined {
+export function leftBehindBy(view: StoreView, { names, parts, from }: Transfer): string | undefined {
   const isCopied = (name: string): boolean => parts.some(({ source }) => isWithin(sourceOf(name), source))
   return groupOf(view, names, from.node).find(
     (name) => !names.includes(name) || (sourcesWithData(view, [name]).length > 0 && !isCopied(name)),
@@ -81,34 +81,38 @@ export function leftBehindBy(view: View, { names, parts, from }: Transfer): stri
 }
 
 /** A task that only reads a path has no binding, but follows the same slot of the service that has one. */
-export function usesData(view: View, task: SlotRef & { readonly node?: string | undefined }, names: readonly string[]): boolean {
+export function usesData(
+  view: StoreView,
+  task: SlotRef & { readonly node?: string | undefined },
+  names: readonly string[],
+): boolean {
   return dataOfTask(view, task).some(({ name, source, binds }) =>
     names.some((other) => {
       if (binds || name === other) return name === other
       if (task.node === undefined) return keyOf(name) === keyOf(other)
-      return task.node === volumeOwnerOf(view, other)?.node && overlaps(source, sourceOf(other))
+      return task.node === volumeOwnerOf(view, other)?.node && sourcesOverlap(source, sourceOf(other))
     }),
   )
 }
 
 /** The tasks on the data's nodes that use it, also those that have ended. */
-export function tasksWithData(view: View, names: readonly string[]): readonly Task[] {
+export function tasksWithData(view: StoreView, names: readonly string[]): readonly Task[] {
   const nodes = new Set(names.flatMap((name) => volumeOwnerOf(view, name)?.node ?? []))
   return [...nodes].flatMap((node) => [...view.tasksOfNode(node)].filter((task) => usesData(view, task, names)))
 }
 
 /** The tasks that may still write. A restore or a return does not wait for a node that is down. */
-export function awaitedTasks(view: View, { kind, names }: Transfer): readonly Task[] {
+export function awaitedTasks(view: StoreView, { kind, names }: Transfer): readonly Task[] {
   const isAwaited = ({ node = '' }: Task): boolean => kind === 'move' || (view.node(node)?.state ?? 'down') !== 'down'
   return tasksWithData(view, names).filter((task) => !isTerminal(task.observed) && isAwaited(task))
 }
 
-export function activeTransferOf(view: View, names: readonly string[]): Transfer | undefined {
+export function activeTransferOf(view: StoreView, names: readonly string[]): Transfer | undefined {
   return [...view.transfers()].find((each) => isActive(each) && each.names.some((name) => names.includes(name)))
 }
 
 /** True for an unchanged copy of sent files for which a task waits, because its node is down, gone, or has lost its engine. */
-export function isReleasable(view: View, name: string): boolean {
+export function isReleasable(view: StoreView, name: string): boolean {
   const { isUnchanged, awaits, node: id = '' } = view.volume(name) ?? {}
   if (!isUnchanged || awaits === 'restore' || activeTransferOf(view, [name]) !== undefined) return false
   const node = view.node(id)
@@ -121,34 +125,34 @@ export function isReleasable(view: View, name: string): boolean {
 }
 
 /** The transfer for which a task gets no node. */
-export function transferHolding(view: View, task: SlotRef): Transfer | undefined {
+export function transferHolding(view: StoreView, task: SlotRef): Transfer | undefined {
   if (dataOfTask(view, task).length === 0) return undefined
   for (const transfer of view.transfers()) if (isHolding(transfer) && usesData(view, task, transfer.names)) return transfer
   return undefined
 }
 
 /** What occupies the volume's name or the path on the node, besides bound data: a transfer's work, or a data copy. */
-export function occupantOf(view: View, node: string, source: string): Transfer | DataCopy | undefined {
+export function occupantOf(view: StoreView, node: string, source: string): Transfer | DataCopy | undefined {
   for (const transfer of view.transfers()) {
     const { kind, from, to, parts } = transfer
     if (!isActive(transfer) || kind === 'copy') continue
     const isHeld = isHolding(transfer)
     const isHere = (overwrites = false) =>
       node === to.node ? isHeld || !overwrites : isHeld && kind === 'move' && node === from.node
-    if (parts.some((part) => overlaps(part.source, source) && isHere(part.overwrites))) return transfer
+    if (parts.some((part) => sourcesOverlap(part.source, source) && isHere(part.overwrites))) return transfer
   }
   return [...view.dataCopies()].find(
-    (copy) => copy.node === node && !liesApart(copy) && copy.sources.some((each) => overlaps(each, source)),
+    (copy) => copy.node === node && !liesApart(copy) && copy.sources.some((each) => sourcesOverlap(each, source)),
   )
 }
 
 /** The node that has a data copy. After a restore of the cluster it is known by its name. */
-export function nodeOfCopy(view: View, { node, nodeName }: DataCopy) {
+export function nodeOfCopy(view: StoreView, { node, nodeName }: DataCopy) {
   return view.node(node) ?? view.nodeByName(nodeName)
 }
 
 /** The copies of a binding, newest first. */
-export function copiesOf(view: View, name: string): readonly DataCopy[] {
+export function copiesOf(view: StoreView, name: string): readonly DataCopy[] {
   return [...view.dataCopies()]
     .filter((copy) => isRetainedSnapshot(copy) && copy.names.includes(name))
     .sort((a, b) => b.atMs - a.atMs)
@@ -160,21 +164,21 @@ export function isRetainedSnapshot({ kind, isDropped, expiresAtMs }: DataCopy): 
 }
 
 /** `newestGoodCopyOf` for all bindings, in one pass. */
-export function newestGoodCopies(view: View): ReadonlyMap<string, DataCopy> {
+export function newestGoodCopies(view: StoreView): ReadonlyMap<string, DataCopy> {
   const good = [...view.dataCopies()].filter((copy) => isRetainedSnapshot(copy) && isWithinReach(view, copy))
   return new Map(good.sort((a, b) => a.atMs - b.atMs).flatMap((copy) => copy.names.map((name) => [name, copy])))
 }
 
-export function newestGoodCopyOf(view: View, name: string): DataCopy | undefined {
+export function newestGoodCopyOf(view: StoreView, name: string): DataCopy | undefined {
   return copiesOf(view, name).find((copy) => isWithinReach(view, copy))
 }
 
-function isWithinReach(view: View, copy: DataCopy): boolean {
+function isWithinReach(view: StoreView, copy: DataCopy): boolean {
   return (nodeOfCopy(view, copy)?.state ?? 'down') !== 'down'
 }
 
 /** The copies that go when this copy is complete: each of their bindings then has `keep` newer, unpinned copies within reach. */
-export function copiesDisplacedBy(view: View, newest: Pick<Transfer, 'names' | 'keep' | 'isPinned'>): readonly DataCopy[] {
+export function copiesDisplacedBy(view: StoreView, newest: Pick<Transfer, 'names' | 'keep' | 'isPinned'>): readonly DataCopy[] {
   const { names, keep } = newest
   if (keep === undefined || newest.isPinned) return []
   const all = [...new Set(names.flatMap((name) => copiesOf(view, name)))]
@@ -191,7 +195,7 @@ export function copiesDisplacedBy(view: View, newest: Pick<Transfer, 'names' | '
 
 /** True if the transfer counts as the last attempt for this data. A scheduled copy of a part does not stand for the whole. */
 export function standsFor(
-  view: View,
+  view: StoreView,
   transfer: Pick<Transfer, 'names' | 'scheduledAtMs'>,
   data: Pick<Transfer, 'names'>,
 ): boolean {
@@ -199,14 +203,14 @@ export function standsFor(
 }
 
 /** What counts towards a namespace's quotas. */
-export function copiesInNamespace(view: View, namespace: string | undefined): readonly DataCopy[] {
+export function copiesInNamespace(view: StoreView, namespace: string | undefined): readonly DataCopy[] {
   return [...view.dataCopies()].filter(
     (copy) => copy.namespace === namespace && !copy.isDropped && !copy.isUndo && !copy.retired && !isRunCopy(copy),
   )
 }
 
 /** A restore or a return needs the data copy. */
-export function isInUse(view: View, { id }: DataCopy): boolean {
+export function isInUse(view: StoreView, { id }: DataCopy): boolean {
   return [...view.transfers()].some(
     (transfer) => isActive(transfer) && (transfer.spare === id || legIdOf(transfer.id, 'save') === id),
   )

@@ -6,7 +6,7 @@ import { describeData, sourceOf } from '../../../../model/data/volume.js'
 import { pinsLevel } from '../../../../model/data/volume-backup.js'
 import { levelOf } from '../../../../model/level.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { recordsRestorePoints } from '../backup/restore-points.js'
 import { knowsDisks } from '../disk/queries.js'
 import { leftBehindWithStack } from '../stack/data.js'
@@ -21,7 +21,7 @@ import { awaitedTasks, copiesDisplacedBy, leftBehindBy } from './queries.js'
 /** An export that is interrupted cannot discard its copy. */
 const exportRetentionMs = 3_600_000
 
-export function keepCopy(draft: Draft, transfer: Transfer): void {
+export function keepCopy(draft: StoreDraft, transfer: Transfer): void {
   const { id, names, parts, to, keep, namespace, totalBytes: sizeBytes, pausedMs, shortage, isPinned } = transfer
   const { atMs } = draft
   const displaced = copiesDisplacedBy(draft.tables, transfer)
@@ -40,7 +40,7 @@ export function keepCopy(draft: Draft, transfer: Transfer): void {
 }
 
 /** @param marks Of the data on the target, by source. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function switchBindings(draft: Draft, transfer: Transfer, marks: Readonly<Record<string, string>>): void {
+export function switchBindings(draft: StoreDraft, transfer: Transfer, marks: Readonly<Record<string, string>>): void {
   const { tables } = draft
   const { kind, names, parts, to } = transfer
   const blocker = blockerFor(draft, transfer)
@@ -64,7 +64,7 @@ export function switchBindings(draft: Draft, transfer: Transfer, marks: Readonly
   enterPhase(draft, transfer, 'starting')
 }
 
-function blockerFor({ tables }: Draft, transfer: Transfer): string | undefined {
+function blockerFor({ tables }: StoreDraft, transfer: Transfer): string | undefined {
   const { kind, names, from, to, spare = '' } = transfer
   if (tables.node(to.node) === undefined) return `${to.nodeName} was removed`
   if (awaitedTasks(tables, transfer).length > 0) return 'a task still uses the data'
@@ -79,7 +79,7 @@ function blockerFor({ tables }: Draft, transfer: Transfer): string | undefined {
 }
 
 /** Records what stays on the nodes that lose the bindings. */
-function leaveBehind(draft: Draft, { id, kind, names: all, to, namespace, totalBytes }: Transfer): void {
+function leaveBehind(draft: StoreDraft, { id, kind, names: all, to, namespace, totalBytes }: Transfer): void {
   const { tables, atMs } = draft
   const owners = all.flatMap((name) => (tables.volume(name)?.hasData && volumeOwnerOf(tables, name)) || [])
   for (const [index, node] of [...new Set(owners.map((owner) => owner.node))].entries()) {

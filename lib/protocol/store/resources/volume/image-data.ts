@@ -1,13 +1,13 @@
 /** Tells which versions of a service may have data in their image's own VOLUME. Pure. */
 
 import type { Service } from '../../../../model/spec/service.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 
 /**
  * The leader learns of a VOLUME when a task starts. A rollback may start none, because the restored version's tasks still run. Its
  * image is then known from the earlier version.
  */
-export function mayHaveImageData(view: View, { id, imageVolumesVersion, kept = [] }: Service, specVersion: number): boolean {
+export function mayHaveImageData(view: StoreView, { id, imageVolumesVersion, kept = [] }: Service, specVersion: number): boolean {
   if (imageVolumesVersion === undefined) return false
   if (specVersion <= imageVolumesVersion) return true
   const imageOf = (version: number): string | undefined => view.spec(id, version)?.task.image

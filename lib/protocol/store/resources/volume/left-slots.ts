@@ -3,13 +3,13 @@
 import { dataOf, type VolumeBinding } from '../../../../model/data/volume.js'
 import { levelOf } from '../../../../model/level.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
-import type { Draft } from '../../draft.js'
-import type { View } from '../../view.js'
+import type { StoreDraft } from '../../draft.js'
+import type { StoreView } from '../../view.js'
 import { writeBinding } from './ops.js'
 import { slotsInUse } from './queries.js'
 
 /** Call before the service is removed. Slots that count up from 1 need no record. */
-export function recordLeftSlots(draft: Draft, service: Service): void {
+export function recordLeftSlots(draft: StoreDraft, service: Service): void {
   const [{ tables }, { id, specVersion }] = [draft, service]
   const spec = tables.spec(id, specVersion)
   if (spec === undefined || !hasOwnData(tables, spec, id)) return
@@ -22,18 +22,18 @@ export function recordLeftSlots(draft: Draft, service: Service): void {
 }
 
 /** Parks the slots of a new service whose data a removed service had in use, so that they are filled first. */
-export function leftSlots(view: View, spec: ResolvedServiceSpec, id: string): Pick<Service, 'parked'> {
+export function leftSlots(view: StoreView, spec: ResolvedServiceSpec, id: string): Pick<Service, 'parked'> {
   if (!hasOwnData(view, spec, id)) return {}
   const left = leftFor(view, spec, id).flatMap(({ leftBy }) => leftBy ?? [])
   const slots = new Set(left.sort((a, b) => a.turn - b.turn).map(({ slot }) => slot))
   return slots.size === 0 ? {} : { parked: Array.from(slots, (slot) => ({ slot, nodeName: '', specVersion: 0 })) }
 }
 
-function hasOwnData(view: View, spec: ResolvedServiceSpec, id: string): boolean {
+function hasOwnData(view: StoreView, spec: ResolvedServiceSpec, id: string): boolean {
   return levelOf(view.cluster) >= 6 && spec.mode.job === undefined && ownData(spec, id, 1).length > 0
 }
 
-function leftFor(view: View, spec: ResolvedServiceSpec, id: string): readonly VolumeBinding[] {
+function leftFor(view: StoreView, spec: ResolvedServiceSpec, id: string): readonly VolumeBinding[] {
   return [...view.volumes()].filter(({ name, leftBy }) => leftBy !== undefined && ownData(spec, id, leftBy.slot).includes(name))
 }
 

@@ -3,11 +3,15 @@
 import { type StorageLocation, storageLocationsOf } from '../../../../model/data/storage-locations.js'
 import { sourceOf, type VolumeBinding } from '../../../../model/data/volume.js'
 import type { Service } from '../../../../model/spec/service.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { holdsItsSlot, ownVolumesOfTask, pathOf, type SlotRef } from './slot-queries.js'
 
 /** @param declared The image's VOLUME paths. The paths of the slot's recorded volumes count too. */
-export function locationsOfSlot(view: View, task: SlotRef, declared?: readonly string[] | 'unknown'): readonly StorageLocation[] {
+export function locationsOfSlot(
+  view: StoreView,
+  task: SlotRef,
+  declared?: readonly string[] | 'unknown',
+): readonly StorageLocation[] {
   const spec = view.spec(task.service, task.specVersion)
   if (spec === undefined) return []
   const own = ownVolumesOfTask(view, task)

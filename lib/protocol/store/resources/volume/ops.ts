@@ -7,7 +7,7 @@ import type { Node } from '../../../../model/nodes/node.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { isTerminal, type Task, wasDisplaced } from '../../../../model/tasks/task.js'
 import { hasReason } from '../../../../model/tasks/task-status.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { beforeRebinding } from '../transfer/ends.js'
 import { isReleasable, transferHolding } from '../transfer/queries.js'
@@ -77,7 +77,7 @@ export const volumeOps = {
 }
 
 /** Binds the task's volumes to the node. Returns false, and binds nothing, if one of them is on another node or is being moved. */
-export function claimVolumes(draft: Draft, task: Task, { id, name: nodeName }: Node): boolean {
+export function claimVolumes(draft: StoreDraft, task: Task, { id, name: nodeName }: Node): boolean {
   const { tables } = draft
   const names = boundVolumesOfTask(tables, task)
   if (names.some((name) => (volumeOwnerOf(tables, name)?.node ?? id) !== id)) return false
@@ -93,7 +93,7 @@ export function claimVolumes(draft: Draft, task: Task, { id, name: nodeName }: N
 }
 
 /** Called after a task's state changed. An empty volume must not tie a service to a node that cannot run it. */
-export function settleVolumes(draft: Draft, task: Task): void {
+export function settleVolumes(draft: StoreDraft, task: Task): void {
   const { tables } = draft
   const neverRan = task.observed === 'rejected' ? !wasDisplaced(task) : hasReason(task, 'never-started')
   for (const { name, isWritten } of boundDataOfTask(tables, task)) {
@@ -124,7 +124,7 @@ function hasCreated({ observed, exitCode }: Task, name: string): boolean {
 }
 
 /** Binds each slot's paths to the node where the slot last ran, so that reaching level 5 moves no task. */
-export function bindPathsInUse(draft: Draft): void {
+export function bindPathsInUse(draft: StoreDraft): void {
   const { tables } = draft
   for (const { id, spec, previous } of [...tables.services()]) {
     if (spec.task.mounts === undefined && previous?.task.mounts === undefined) continue
@@ -138,14 +138,14 @@ export function bindPathsInUse(draft: Draft): void {
   }
 }
 
-function recordImageVolumes(draft: Draft, { id, specVersion }: Pick<Service, 'id' | 'specVersion'>): void {
+function recordImageVolumes(draft: StoreDraft, { id, specVersion }: Pick<Service, 'id' | 'specVersion'>): void {
   const was = draft.tables.service(id)
   if (was === undefined || specVersion <= (was.imageVolumesVersion ?? 0)) return
   draft.write({ kind: 'service', key: id, record: { ...was, imageVolumesVersion: specVersion } })
 }
 
 /** Nobody recorded the VOLUME paths of containers that started below level 5. A single replica loses nothing by staying. */
-export function assumeImageVolumes(draft: Draft): void {
+export function assumeImageVolumes(draft: StoreDraft): void {
   for (const { id, specVersion } of [...draft.tables.services()]) {
     const spec = draft.tables.spec(id, specVersion)
     if (spec?.task.image === undefined || spec.mode.job !== undefined || spec.mode.isGlobal) continue
@@ -158,7 +158,7 @@ type Optional = 'acceptsWriters' | 'automatic' | 'mark' | 'awaits' | 'isUnchange
 type BindingInput = Omit<VolumeBinding, Optional> & { readonly [Key in Optional]?: VolumeBinding[Key] | undefined }
 
 /** Gives the record the keys of a decoded row, in their order. `leftBy` and `automatic` outlast a move or a restore, unless they are given. */
-export function writeBinding(draft: Draft, input: BindingInput): void {
+export function writeBinding(draft: StoreDraft, input: BindingInput): void {
   const { name, node, nodeName, hasData, awaits, mark, isUnchanged, acceptsWriters } = input
   const { leftBy, automatic } = { ...draft.tables.volume(name), ...input }
   const record = {

@@ -6,7 +6,7 @@ import type { ResolvedServiceSpec, Service } from '../../../../model/spec/servic
 import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../../model/tasks/task.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 import { hasHoldingSlotVolume, holdsItsSlot, ownVolumesOfTask, type SlotRef } from './slot-queries.js'
 
 /** The node that has a volume's data. The node may have left the cluster. */
@@ -17,7 +17,7 @@ export interface VolumeOwner {
 }
 
 /** Undefined if the volume is not bound to a node. */
-export function volumeOwnerOf(view: View, volume: string): VolumeOwner | undefined {
+export function volumeOwnerOf(view: StoreView, volume: string): VolumeOwner | undefined {
   const binding = view.volume(volume)
   if (binding?.node === undefined) return undefined
   const node = view.node(binding.node) ?? view.nodeByName(binding.nodeName)
@@ -25,19 +25,19 @@ export function volumeOwnerOf(view: View, volume: string): VolumeOwner | undefin
 }
 
 /** What a removed namespace has left on a node belongs to `default`, where the cluster's admin can delete it. */
-export function namespaceOfData(view: Pick<View, 'namespace'>, name: string): string {
+export function namespaceOfData(view: Pick<StoreView, 'namespace'>, name: string): string {
   const { namespace, namespaceId } = ownerOfData(name)
   return namespace !== undefined && view.namespace(namespace)?.id === namespaceId ? namespace : defaultNamespace
 }
 
 export type { SlotRef }
 
-export function hasMarks(view: View): boolean {
+export function hasMarks(view: StoreView): boolean {
   return levelOf(view.cluster) >= marksLevel
 }
 
 /** The data that the task's spec names, and then the slot's own volumes. */
-export function dataOfTask(view: View, task: SlotRef): readonly SlotData[] {
+export function dataOfTask(view: StoreView, task: SlotRef): readonly SlotData[] {
   const spec = view.spec(task.service, task.specVersion)
   const [named, own] = [spec === undefined ? [] : dataOf(spec, task.service, task.slot), ownVolumesOfTask(view, task)]
   if (own.length === 0) return named
@@ -48,28 +48,28 @@ export function dataOfTask(view: View, task: SlotRef): readonly SlotData[] {
 }
 
 /** True if a binding may decide where some task of the service runs. */
-export function followsData(view: View, service: string, spec: ResolvedServiceSpec): boolean {
+export function followsData(view: StoreView, service: string, spec: ResolvedServiceSpec): boolean {
   return dataOf(spec, service, 1).length > 0 || hasHoldingSlotVolume(view, service, spec)
 }
 
 /** The data that the task binds to its node. */
-export function boundDataOfTask(view: View, task: SlotRef): readonly SlotData[] {
+export function boundDataOfTask(view: StoreView, task: SlotRef): readonly SlotData[] {
   return dataOfTask(view, task).filter(({ name, binds }) => binds && (!isPath(name) || hasMarks(view)))
 }
 
-export function boundVolumesOfTask(view: View, task: SlotRef): readonly string[] {
+export function boundVolumesOfTask(view: StoreView, task: SlotRef): readonly string[] {
   return boundDataOfTask(view, task).map(({ name }) => name)
 }
 
 /** The owner nodes of those of a task's volumes that are bound already. */
-export function volumeOwnersOfTask(view: View, task: SlotRef): readonly VolumeOwner[] {
+export function volumeOwnersOfTask(view: StoreView, task: SlotRef): readonly VolumeOwner[] {
   return boundVolumesOfTask(view, task).flatMap((name) => volumeOwnerOf(view, name) ?? [])
 }
 
 const afterStart = new Set<Task['observed']>(['starting', 'running', 'complete', 'failed', 'shutdown'])
 
 /** The slot's task that runs, or else the latest that has been started. */
-export function lastRunOf(view: View, service: string, slot: number): Task | undefined {
+export function lastRunOf(view: StoreView, service: string, slot: number): Task | undefined {
   const tasks = [...view.tasksOfSlot(service, slot)].filter(
     ({ node, desired, observed }) => node !== undefined && desired !== 'remove' && afterStart.has(observed),
   )
@@ -80,7 +80,7 @@ export function lastRunOf(view: View, service: string, slot: number): Task | und
  * The read-only folders that a task in Compose mode has run with. They have no binding, so only the task shows that they
  * have existed on its node.
  */
-export function foldersReadBy(view: View, task: Task): readonly string[] {
+export function foldersReadBy(view: StoreView, task: Task): readonly string[] {
   const spec = view.spec(task.service, task.specVersion)
   const hasRun = task.observed === 'running' || task.observed === 'failed' || task.exitCode !== undefined
   if (!hasRun || spec === undefined || modeOfService(spec) !== 'compose') return []
@@ -88,7 +88,7 @@ export function foldersReadBy(view: View, task: Task): readonly string[] {
 }
 
 /** The slots that are parked or have a task, in the order in which they are filled. */
-export function slotsInUse(view: View, { id, parked = [] }: Service): readonly number[] {
+export function slotsInUse(view: StoreView, { id, parked = [] }: Service): readonly number[] {
   const tasks = [...view.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')
   return [...new Set([...parked, ...tasks].map(({ slot }) => slot))]
 }

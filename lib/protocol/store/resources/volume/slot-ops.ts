@@ -2,12 +2,12 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, number, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { holds, retiredRetentionMs, slotVolumeKinds } from '../../../../model/data/slot-volume.js'
+import { bindingHoldKinds, retiredRetentionMs, slotVolumeKinds } from '../../../../model/data/slot-volume.js'
 import type { DataCopy } from '../../../../model/data/transfer.js'
 import { sourceOf } from '../../../../model/data/volume.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
+import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { writeDataCopy } from '../transfer/ends.js'
 import { activeTransferOf, isInUse, nodeOfCopy } from '../transfer/queries.js'
@@ -53,7 +53,7 @@ export const slotVolumeOps = {
   ),
   /** Changes the hold of an automatic binding, or makes the binding ordinary. Skipped if a transfer has begun since the plan. */
   'slotVolume.hold': operation(
-    { level: 8, isAnonymous: true, fields: { name: string, hold: oneOf(...holds, 'ordinary') } },
+    { level: 8, isAnonymous: true, fields: { name: string, hold: oneOf(...bindingHoldKinds, 'ordinary') } },
     (draft, { name, hold }) => {
       const was = draft.tables.volume(name)
       if (was?.automatic === undefined || (hold === 'none' && activeTransferOf(draft.tables, [name]) !== undefined)) return
@@ -103,20 +103,20 @@ export const slotVolumeOps = {
   }),
 }
 
-export function releaseRetired(draft: Draft, copy: DataCopy | undefined): void {
+export function releaseRetired(draft: StoreDraft, copy: DataCopy | undefined): void {
   if (copy?.retired === undefined) return
   const { retired, expiresAtMs = draft.atMs + retiredRetentionMs } = copy
   writeDataCopy(draft, { ...copy, expiresAtMs, retired: { ...retired, isMissed: false } })
 }
 
 /** A loose volume must not lose its slot while it is moved or restored, nor before a task has run with it. */
-export function holdForTransfer(draft: Draft, names: readonly string[]): void {
+export function holdForTransfer(draft: StoreDraft, names: readonly string[]): void {
   for (const was of names.flatMap((name) => draft.tables.volume(name) ?? []))
     if (was.automatic?.hold === 'none') writeBinding(draft, { ...was, automatic: { ...was.automatic, hold: 'transfer' } })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the volume was given up since the leader chose it. The node then asks again. */
-function revive(draft: Draft, name: string, node: string): void {
+function revive(draft: StoreDraft, name: string, node: string): void {
   const { tables } = draft
   const copy = [...tables.dataCopies()].find(
     (each) => each.retired && each.names[0] === name && (nodeOfCopy(tables, each)?.id ?? node) === node,

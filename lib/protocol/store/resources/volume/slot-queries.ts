@@ -9,12 +9,12 @@ import type { Node } from '../../../../model/nodes/node.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import type { Task } from '../../../../model/tasks/task.js'
 import { scopeOf } from '../../../../model/tenants/scope.js'
-import type { View } from '../../view.js'
+import type { StoreView } from '../../view.js'
 
 export type SlotRef = Pick<Task, 'service' | 'specVersion' | 'slot'>
 
 /** False if the node chooses its slots' volumes itself, and deletes them. A peer without a directory never returns to its data. */
-export function recordsSlotVolumes(view: View, node: Node): boolean {
+export function recordsSlotVolumes(view: StoreView, node: Node): boolean {
   return levelOf(view.cluster) >= slotVolumesLevel && nodeLevelOf(node) >= slotVolumesLevel && !node.isEphemeral
 }
 
@@ -28,18 +28,18 @@ export function holdsItsSlot({ automatic }: VolumeBinding): boolean {
 }
 
 /** All recorded volumes of the service, or of one of its slots. */
-export function slotVolumesOf(view: View, { id, specVersion }: Service, slot?: number): readonly VolumeBinding[] {
+export function slotVolumesOf(view: StoreView, { id, specVersion }: Service, slot?: number): readonly VolumeBinding[] {
   const spec = view.hasVolumes ? view.spec(id, specVersion) : undefined
   return spec === undefined ? [] : view.slotVolumes(scopedServiceOf(spec), slot).filter((each) => belongsTo(each, id))
 }
 
 /** True if a slot's own volume keeps some task of the service on its node. */
-export function hasHoldingSlotVolume(view: View, service: string, spec: ResolvedServiceSpec): boolean {
+export function hasHoldingSlotVolume(view: StoreView, service: string, spec: ResolvedServiceSpec): boolean {
   return view.hasVolumes && view.holdingSlotVolumes(scopedServiceOf(spec)).some((each) => belongsTo(each, service))
 }
 
 /** The slot's own volumes that a task of this version may mount. */
-export function ownVolumesOfTask(view: View, { service, specVersion, slot }: SlotRef): readonly VolumeBinding[] {
+export function ownVolumesOfTask(view: StoreView, { service, specVersion, slot }: SlotRef): readonly VolumeBinding[] {
   const spec = view.hasVolumes ? view.spec(service, specVersion) : undefined
   const all = spec === undefined ? [] : view.slotVolumes(scopedServiceOf(spec), slot)
   if (spec === undefined || all.length === 0) return all
@@ -49,7 +49,7 @@ export function ownVolumesOfTask(view: View, { service, specVersion, slot }: Slo
 }
 
 /** Those that a move takes along. The mount around an inner VOLUME carries its data, and an anonymous volume ends with its task. */
-export function movableVolumesOfTask(view: View, task: SlotRef): readonly VolumeBinding[] {
+export function movableVolumesOfTask(view: StoreView, task: SlotRef): readonly VolumeBinding[] {
   const spec = view.spec(task.service, task.specVersion)
   return ownVolumesOfTask(view, task).filter(
     ({ name, automatic }) => spec !== undefined && automatic?.kind !== 'anonymous' && !isInner(spec, pathOf(name)),
@@ -70,7 +70,7 @@ export function pathOf(name: string): string {
 }
 
 /** The labels that a task would have given the volume. Empty if only the binding's name says whose it is. */
-export function slotLabelsOf(view: View, name: string): Readonly<Record<string, string>> {
+export function slotLabelsOf(view: StoreView, name: string): Readonly<Record<string, string>> {
   const [automatic, parts] = [view.volume(name)?.automatic, slotVolumeOf(name)]
   if (automatic === undefined || parts === undefined) return {}
   const labels = { [slotLabels.slot]: `${automatic.service}.${parts.slot}`, [slotLabels.path]: parts.path }

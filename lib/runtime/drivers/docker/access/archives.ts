@@ -6,7 +6,7 @@ import type { PathStat } from '../../../../model/tasks/task-io.js'
 import { checkedTar } from '../../../files/copy/checked-tar.js'
 import { EntryRules } from '../../../files/copy/entry-rules.js'
 import type { UnitFiles } from '../../driver.js'
-import { type Engine, ignoring } from '../engine.js'
+import { type Engine, ignoreStatuses } from '../engine.js'
 
 /** The type bits of Go's `fs.FileMode`. */
 const goMode = { directory: 2 ** 31, link: 2 ** 27 }
@@ -27,7 +27,7 @@ export function containerFiles(engine: Engine, inspected: Dockerode.ContainerIns
   }
   const stat: UnitFiles['stat'] = async (path, signal) => {
     const isMounted = mountOf(path) !== undefined
-    const response = await engine.stream('HEAD', url, { query: { path }, signal }).catch(ignoring(404))
+    const response = await engine.stream('HEAD', url, { query: { path }, signal }).catch(ignoreStatuses(404))
     if (response === undefined) return { type: 'missing', isMounted }
     const header = String(response.resume().headers['x-docker-container-path-stat'])
     const { mode, linkTarget } = JSON.parse(Buffer.from(header, 'base64').toString()) as { mode: number; linkTarget: string }

@@ -4,10 +4,10 @@ import type { TerminalSize } from '../../../../model/tasks/task-io.js'
 import type { UnitStreams } from '../../driver.js'
 import { guardInput } from '../../input-guard.js'
 import type { Engine } from '../engine.js'
-import { copyOutput, detachKeys, feed, ignoreWriteErrors } from '../exec.js'
+import { copyOutput, detachKeys, feedInput, ignoreWriteErrors } from '../exec.js'
 import { containerKiller } from '../kill-exec.js'
 
-export interface Attachment {
+export interface AttachedStreams {
   /** Passes input and output until the output ends. Call it once the container has started. */
   relay(): Promise<void>
   /** For a container that did not start. */
@@ -20,7 +20,7 @@ export async function attachTo(
   container: string,
   terminal: TerminalSize | undefined,
   { input, onOutput }: UnitStreams,
-): Promise<Attachment> {
+): Promise<AttachedStreams> {
   const path = `/containers/${container}`
   const query = { stream: true, stdin: true, stdout: true, stderr: true, detachKeys: terminal && detachKeys }
   const socket = await engine.hijack(`${path}/attach`, { query })
@@ -35,7 +35,7 @@ export async function attachTo(
   const send = async (): Promise<void> => {
     // Engines before API 1.42 ignore ConsoleSize.
     if (terminal !== undefined) await resize(terminal)
-    if (input !== undefined) await feed(socket, input, resize, terminal)
+    if (input !== undefined) await feedInput(socket, input, resize, terminal)
     else if (terminal === undefined) socket.end()
   }
   return {

@@ -6,18 +6,18 @@ import { canonicalImage, parseImage, readImage } from '../../../../model/data/im
 import type { EngineCalls } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
 import type { ImageLedger } from '../images/image-ledger.js'
-import { pull } from '../images/image-pull.js'
+import { pullImage } from '../images/image-pull.js'
 import { eventsOf, failureOf, inspectImage, loginsHeader } from '../images/image-requests.js'
 import { fetchSkippedLayers } from './base-layers.js'
 import { chooseBuilder, mayRetryClassic, platformArgs, platformOf } from './choose-builder.js'
 import { type ContextEntry, type ContextFile, fileEntry } from './context-file.js'
 import { LineJoiner } from './output.js'
 import { openSession } from './session.js'
-import { Trace } from './trace.js'
+import { BuildTrace } from './trace.js'
 
-export type BuildOrder = EngineCalls['startBuild'][0]
+export type StartBuildParams = EngineCalls['startBuild'][0]
 
-export interface BuildJob extends BuildOrder {
+export interface BuildJob extends StartBuildParams {
   readonly engine: Engine
   readonly context: ContextFile
   readonly signal: AbortSignal
@@ -107,7 +107,7 @@ async function fetchImage(
     progress: (_image: string, message: string) => print(`pulling ${image}: ${message}`),
   }
   try {
-    await pull(engine, host, image, platform, signal)
+    await pullImage(engine, host, image, platform, signal)
     return undefined
   } catch (error) {
     signal.throwIfAborted()
@@ -121,7 +121,7 @@ async function buildWithKit(job: BuildJob, dockerfile: string, context: readonly
   const { engine, logins, signal } = job
   const directories = new Map(Object.entries({ context, dockerfile: [fileEntry('Dockerfile', Buffer.from(dockerfile))] }))
   const session = await openSession(engine, { directories, logins }, signal)
-  const trace = new Trace()
+  const trace = new BuildTrace()
   try {
     const query = {
       ...queryOf(job, {}),

@@ -14,7 +14,7 @@ import { transferFailureMessage } from '../images/image-pull.js'
 import { authHeader, eventsOf, failureOf, inspectImage, tagImage } from '../images/image-requests.js'
 import { type SavedImage, saveImage } from '../images/image-save.js'
 import { lendImage, lendTag } from '../images/tenant-images.js'
-import { type BuildOrder, buildImage } from './builders.js'
+import { buildImage, type StartBuildParams } from './builders.js'
 import type { BuildCache } from './cache.js'
 import { ContextFile } from './context-file.js'
 import { giveName, withNameLock } from './name-lock.js'
@@ -47,7 +47,7 @@ class Build {
   #done: Promise<void> = Promise.resolve()
 
   /** Resolves when the build has ended, with what it left for the cache. Never rejects. */
-  async run(deps: BuildDeps, order: BuildOrder): Promise<readonly string[]> {
+  async run(deps: BuildDeps, order: StartBuildParams): Promise<readonly string[]> {
     this.#done = this.#run(deps, order)
     await this.#done
     return this.#stages
@@ -95,7 +95,7 @@ class Build {
     await this.#saved?.[Symbol.asyncDispose]()
   }
 
-  async #run(deps: BuildDeps, input: BuildOrder): Promise<void> {
+  async #run(deps: BuildDeps, input: StartBuildParams): Promise<void> {
     const [{ engine, ledger }, { signal }] = [deps, this.#cancelled]
     try {
       const order = await withHelpedLogins(deps, input, signal)
@@ -113,7 +113,7 @@ class Build {
   }
 
   /** Gives the built image its name, and pushes it. */
-  async #publish(deps: BuildDeps, order: BuildOrder, tag: string): Promise<{ id: string; digest?: string }> {
+  async #publish(deps: BuildDeps, order: StartBuildParams, tag: string): Promise<{ id: string; digest?: string }> {
     const { engine, cluster, ledger } = deps
     const [image, { signal }] = [scopedImage(order, order.settings.image), this.#cancelled]
     await giveName(engine, tag, image, signal)
@@ -130,7 +130,7 @@ class Build {
   }
 
   /** Also gives the image the name under which this node's tasks look for it, so that they need not load it. */
-  async #save(deps: BuildDeps, order: BuildOrder, id: string): Promise<SavedBuild> {
+  async #save(deps: BuildDeps, order: StartBuildParams, id: string): Promise<SavedBuild> {
     const [{ engine }, { signal }, last] = [deps, this.#cancelled, order.store?.last]
     const nameOf = ({ digest }: SavedBuild): string => engineNameOf(order, { name: order.settings.image, stored: digest })
     if (last !== undefined && (await inspectImage(engine, nameOf(last), signal))?.Id === id) return last
@@ -139,7 +139,12 @@ class Build {
     return { digest: this.#saved.digest, blobs: this.#saved.blobs.map(({ digest, sizeBytes }) => ({ digest, sizeBytes })) }
   }
 
-  async #handToTenant(deps: BuildDeps, order: BuildOrder, id: string, push: () => Promise<string>): Promise<{ digest?: string }> {
+  async #handToTenant(
+    deps: BuildDeps,
+    order: StartBuildParams,
+    id: string,
+    push: () => Promise<string>,
+  ): Promise<{ digest?: string }> {
     const [{ image }, { signal }] = [order.settings, this.#cancelled]
     await lendImage(deps, order, { id, name: image }, signal)
     if (!order.push) return {}
@@ -148,7 +153,7 @@ class Build {
     return { digest }
   }
 
-  async #build(deps: BuildDeps, order: BuildOrder, tag: string): Promise<void> {
+  async #build(deps: BuildDeps, order: StartBuildParams, tag: string): Promise<void> {
     const { signal } = this.#cancelled
     const context = await ContextFile.of(addAbortSignal(signal, this.#context))
     const print = (text: string) => this.#print(text.replaceAll(tag, order.settings.image))
@@ -160,7 +165,7 @@ class Build {
   }
 
   /** @param pushed The image's references with a digest, if an earlier build gave the same image and pushed it. */
-  async #push(engine: Engine, { settings, logins }: BuildOrder, pushed: readonly string[]): Promise<string> {
+  async #push(engine: Engine, { settings, logins }: StartBuildParams, pushed: readonly string[]): Promise<string> {
     const { registry, repository, tag } = parseImage(settings.image)
     const request = { query: { tag }, headers: authHeader(registry, logins[registry]), signal: this.#cancelled.signal }
     let digest: string | undefined
@@ -192,7 +197,7 @@ class Build {
   }
 }
 
-async function withHelpedLogins({ helpers }: BuildDeps, order: BuildOrder, signal: AbortSignal): Promise<BuildOrder> {
+async function withHelpedLogins({ helpers }: BuildDeps, order: StartBuildParams, signal: AbortSignal): Promise<StartBuildParams> {
   const logins = { ...order.logins }
   for (const registry of new Set(order.helped)) {
     const credentials = await queryCredentialHelper(helpers, registry, signal)
@@ -215,7 +220,7 @@ export class Builds {
   readonly #closing = new AbortController()
   readonly #running = new Set<Promise<void>>()
 
-  start(deps: BuildDeps, order: BuildOrder): null {
+  start(deps: BuildDeps, order: StartBuildParams): null {
     if (this.#open.has(order.build)) return null
     const own = [...this.#open.keys()].filter((id) => id.startsWith(scopeOf(order))).length
     if (order.namespace !== undefined && own >= buildsOfTenantMax) {

@@ -1,7 +1,7 @@
 /** Decides which remains of earlier builds are removed. Pure. */
 
 /** What one build added to the engine. */
-export interface Generation {
+export interface CacheGeneration {
   readonly image: string
   readonly startedAtMs: number
   /** BuildKit's cache records, by id. */
@@ -21,7 +21,7 @@ export interface CacheRecord {
 
 export interface CachePlan {
   /** Oldest first. Includes what is to be removed, because the engine keeps what another build or record still needs. */
-  readonly generations: readonly Generation[]
+  readonly generations: readonly CacheGeneration[]
   readonly records: readonly string[]
   readonly stages: readonly string[]
 }
@@ -34,8 +34,8 @@ const generationsMax = 32
 
 /** @param records The whole cache. Records that no build of skein created are never removed. */
 export function planCache(
-  earlier: readonly Generation[],
-  build: Omit<Generation, 'records'>,
+  earlier: readonly CacheGeneration[],
+  build: Omit<CacheGeneration, 'records'>,
   records: readonly CacheRecord[],
 ): CachePlan {
   const byId = new Map(records.map((record) => [record.ID, record]))
@@ -53,7 +53,7 @@ export function planCache(
     latest,
   ].filter((each) => each.records.length + each.stages.length > 0)
   const plan = { generations, records: [] as string[], stages: [] as string[] }
-  const newer: Generation[] = []
+  const newer: CacheGeneration[] = []
   // Each build sends its context anew, so that copy is of no further use.
   const isContext = (id: string): boolean => byId.get(id)?.Type === 'source.local'
   const isCache = (id: string): boolean => byId.get(id)?.Type === 'exec.cachemount'

@@ -2,24 +2,24 @@
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
-import { type Engine, ignoring } from '../engine.js'
+import { type Engine, ignoreStatuses } from '../engine.js'
 import { namesOf } from '../images/image-marks.js'
 import { hasContainerdStore, inspectImage } from '../images/image-requests.js'
-import { type CacheRecord, type Generation, isWorthAFlush, planCache } from './cache-plan.js'
+import { type CacheGeneration, type CacheRecord, isWorthAFlush, planCache } from './cache-plan.js'
 
 const fileName = 'builds.json'
 
 export class BuildCache {
   readonly #dir: () => string | undefined
   readonly #serially = limitConcurrency(1)
-  #generations: readonly Generation[] | undefined
+  #generations: readonly CacheGeneration[] | undefined
 
   constructor(dir: () => string | undefined) {
     this.#dir = dir
   }
 
   /** Records what a build added, also a failed build, and removes what that build has superseded. */
-  trim(engine: Engine, build: Omit<Generation, 'records'>, signal: AbortSignal): Promise<void> {
+  trim(engine: Engine, build: Omit<CacheGeneration, 'records'>, signal: AbortSignal): Promise<void> {
     return this.#serially(async () => {
       const query = { type: 'build-cache' }
       const { BuildCache: listed } = await engine.read<{ BuildCache?: CacheRecord[] | null }>('/system/df', { query, signal })
@@ -35,16 +35,16 @@ export class BuildCache {
     })
   }
 
-  async #load(): Promise<readonly Generation[]> {
+  async #load(): Promise<readonly CacheGeneration[]> {
     const dir = this.#dir()
     try {
-      return dir === undefined ? [] : (JSON.parse(await readFile(join(dir, fileName), 'utf8')) as Generation[])
+      return dir === undefined ? [] : (JSON.parse(await readFile(join(dir, fileName), 'utf8')) as CacheGeneration[])
     } catch {
       return [] // nothing was built yet
     }
   }
 
-  async #save(generations: readonly Generation[]): Promise<void> {
+  async #save(generations: readonly CacheGeneration[]): Promise<void> {
     this.#generations = generations
     const dir = this.#dir()
     if (dir === undefined) return
@@ -59,5 +59,5 @@ export class BuildCache {
 async function removeStage(engine: Engine, id: string, signal: AbortSignal): Promise<boolean> {
   const image = await inspectImage(engine, id, signal)
   if (image === undefined || namesOf(image).length > 0) return true
-  return (await engine.call('DELETE', `/images/${id}`, { signal }).catch(ignoring(404, 409))) !== undefined
+  return (await engine.call('DELETE', `/images/${id}`, { signal }).catch(ignoreStatuses(404, 409))) !== undefined
 }

@@ -1,8 +1,8 @@
 /** The part of the Protocol Buffers wire format that BuildKit's few messages need. Pure. @see protobuf.dev, "Encoding" */
 
-export type Field = readonly [number: number, value: number | bigint | string | Uint8Array]
+export type ProtobufField = readonly [number: number, value: number | bigint | string | Uint8Array]
 
-export function encode(...fields: readonly Field[]): Buffer {
+export function encodeProtobuf(...fields: readonly ProtobufField[]): Buffer {
   return Buffer.concat(
     fields.flatMap(([number, value]) => {
       if (typeof value === 'number' || typeof value === 'bigint') return [varint(number * 8), varint(value)]
@@ -19,7 +19,7 @@ function varint(value: number | bigint): Buffer {
   return Buffer.from([...bytes, Number(rest)])
 }
 
-export class Message {
+export class ProtobufMessage {
   readonly #fields: (readonly [number, number | Buffer])[] = []
 
   /** @throws {RangeError} if the bytes are not a message */
@@ -55,8 +55,8 @@ export class Message {
     return this.#bytes(field).at(-1)?.toString() ?? ''
   }
 
-  messages(field: number): readonly Message[] {
-    return this.#bytes(field).map((bytes) => new Message(bytes))
+  messages(field: number): readonly ProtobufMessage[] {
+    return this.#bytes(field).map((bytes) => new ProtobufMessage(bytes))
   }
 
   #bytes(field: number): readonly Buffer[] {

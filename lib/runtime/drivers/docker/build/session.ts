@@ -9,7 +9,7 @@ import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import { type Credentials, parseRegistry } from '../../../../model/data/image.js'
 import type { Engine } from '../engine.js'
 import type { ContextEntry } from './context-file.js'
-import { encode, Message } from './protobuf.js'
+import { encodeProtobuf, ProtobufMessage } from './protobuf.js'
 
 export interface SessionOffer {
   /** The entries of the directories `context` and `dockerfile`, in tree order. */
@@ -17,7 +17,11 @@ export interface SessionOffer {
   readonly logins: Readonly<Record<string, Credentials>>
 }
 
-type Method = (requests: AsyncIterable<Message>, offer: SessionOffer, headers: IncomingHttpHeaders) => AsyncIterable<Buffer>
+type Method = (
+  requests: AsyncIterable<ProtobufMessage>,
+  offer: SessionOffer,
+  headers: IncomingHttpHeaders,
+) => AsyncIterable<Buffer>
 
 const methods: Readonly<Record<string, Method>> = {
   '/grpc.health.v1.Health/Check': serveHealth,
@@ -80,7 +84,7 @@ function drained(stream: ServerHttp2Stream): Promise<void> {
 }
 
 /** Reads without a pause: the engine asks for files while their list is still being sent, and would block both directions. */
-function messagesOf(stream: ServerHttp2Stream): AsyncIterable<Message> {
+function messagesOf(stream: ServerHttp2Stream): AsyncIterable<ProtobufMessage> {
   const chunks = on(stream, 'data', { close: ['end', 'close'] }) as AsyncIterable<[Buffer]>
   return (async function* () {
     let unread = Buffer.alloc(0)
@@ -88,23 +92,23 @@ function messagesOf(stream: ServerHttp2Stream): AsyncIterable<Message> {
       unread = Buffer.concat([unread, chunk])
       while (unread.length >= frameHeadBytes && unread.length >= frameHeadBytes + unread.readUInt32BE(1)) {
         const end = frameHeadBytes + unread.readUInt32BE(1)
-        yield new Message(unread.subarray(frameHeadBytes, end))
+        yield new ProtobufMessage(unread.subarray(frameHeadBytes, end))
         unread = unread.subarray(end)
       }
     }
   })()
 }
 
-async function* serveHealth(requests: AsyncIterable<Message>): AsyncGenerator<Buffer> {
+async function* serveHealth(requests: AsyncIterable<ProtobufMessage>): AsyncGenerator<Buffer> {
   const serving = 1
-  for await (const _ of requests) yield encode([1, serving])
+  for await (const _ of requests) yield encodeProtobuf([1, serving])
 }
 
-async function* serveCredentials(requests: AsyncIterable<Message>, { logins }: SessionOffer): AsyncGenerator<Buffer> {
+async function* serveCredentials(requests: AsyncIterable<ProtobufMessage>, { logins }: SessionOffer): AsyncGenerator<Buffer> {
   for await (const request of requests) {
     const registry = parseRegistry(request.text(1))
     const login = Object.hasOwn(logins, registry) ? logins[registry] : undefined
-    yield login === undefined ? encode() : encode([1, login.username], [2, login.password])
+    yield login === undefined ? encodeProtobuf() : encodeProtobuf([1, login.username], [2, login.password])
   }
 }
 
@@ -113,14 +117,14 @@ const packetTypes = { request: 1, data: 2, finish: 3 } as const
 
 /** Lists all entries, and then sends the files that the engine asks for by their position in the list. */
 async function* sendDirectory(
-  requests: AsyncIterable<Message>,
+  requests: AsyncIterable<ProtobufMessage>,
   { directories }: SessionOffer,
   headers: IncomingHttpHeaders,
 ): AsyncGenerator<Buffer> {
   // The client has applied the ignore file already.
   const entries = headers.followpaths === '.dockerignore' ? [] : (directories.get(String(headers['dir-name'])) ?? [])
-  for (const entry of entries) yield encode([packet.stat, statOf(entry)])
-  yield encode()
+  for (const entry of entries) yield encodeProtobuf([packet.stat, statOf(entry)])
+  yield encodeProtobuf()
   for await (const request of requests) {
     if (request.number(packet.type) !== packetTypes.request) break
     const id = request.number(packet.id)
@@ -128,10 +132,10 @@ async function* sendDirectory(
       [packet.type, packetTypes.data],
       [packet.id, id],
     ] as const
-    for await (const data of entries[id]?.content() ?? []) if (data.length > 0) yield encode(...head, [packet.data, data])
-    yield encode(...head)
+    for await (const data of entries[id]?.content() ?? []) if (data.length > 0) yield encodeProtobuf(...head, [packet.data, data])
+    yield encodeProtobuf(...head)
   }
-  yield encode([packet.type, packetTypes.finish])
+  yield encodeProtobuf([packet.type, packetTypes.finish])
 }
 
 /** Go's `FileMode` has its own bits for the type, and for setuid, setgid and sticky. */
@@ -145,5 +149,11 @@ const specialBits = [
 function statOf({ path, type, mode, sizeBytes, modifiedSeconds, link }: ContextEntry): Buffer {
   const goMode = specialBits.reduce((sum, [unix, go]) => sum + (mode & unix ? go : 0), typeBits[type] + (mode & 0o777))
   const nanos = BigInt(modifiedSeconds) * 1_000_000_000n
-  return encode([1, Buffer.from(path, 'latin1')], [2, goMode], [5, sizeBytes], [6, nanos], [7, Buffer.from(link, 'latin1')])
+  return encodeProtobuf(
+    [1, Buffer.from(path, 'latin1')],
+    [2, goMode],
+    [5, sizeBytes],
+    [6, nanos],
+    [7, Buffer.from(link, 'latin1')],
+  )
 }

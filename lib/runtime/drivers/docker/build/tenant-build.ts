@@ -7,10 +7,10 @@ import type Dockerode from 'dockerode'
 import { type BaseImage, readDockerfile } from '../../../../model/data/dockerfile.js'
 import { parseImage } from '../../../../model/data/image.js'
 import { scopedImage } from '../../../../model/tenants/scope.js'
-import { type Engine, ignoring } from '../engine.js'
+import { type Engine, ignoreStatuses } from '../engine.js'
 import type { ImageLedger } from '../images/image-ledger.js'
 import { pushingMarkerTag } from '../images/image-marks.js'
-import { pull } from '../images/image-pull.js'
+import { pullImage } from '../images/image-pull.js'
 import { failureOf, inspectImage, tagImage } from '../images/image-requests.js'
 import { lendImage, pinForTenant } from '../images/tenant-images.js'
 import { fetchSkippedLayers } from './base-layers.js'
@@ -61,7 +61,7 @@ async function fetchBase({ cluster, ledger }: TenantDeps, job: BuildJob, { image
         credentials: async () => credentials,
         progress: (_: string, message: string) => print(`pulling ${image}: ${message}`),
       }
-      await ledger.bring(engine, pinned, baseRetentionMs, signal, () => pull(engine, host, pinned, platform, signal))
+      await ledger.bring(engine, pinned, baseRetentionMs, signal, () => pullImage(engine, host, pinned, platform, signal))
       found = await engine.read<Dockerode.ImageInspectInfo>(`/images/${pinned}/json`, { signal })
       await lendImage({ engine, cluster }, job, { id: found.Id, name: image }, signal)
     }
@@ -96,6 +96,6 @@ export async function underPublicName<T>(engine: Engine, id: string, image: stri
   } finally {
     const isStillHidden = (await inspectImage(engine, image, signal)) === undefined
     for (const name of isStillHidden ? [image, marker] : [marker])
-      await engine.call('DELETE', `/images/${name}`).catch(ignoring(404))
+      await engine.call('DELETE', `/images/${name}`).catch(ignoreStatuses(404))
   }
 }

@@ -2,7 +2,7 @@
  * Rewrites a namespace's Dockerfile so that the builder can find only that namespace's images. Each instruction is written anew on
  * one line, so that the engine cannot read a `FROM` or a `--from` where this file has read none. Pure.
  */
-import { type BaseImage, expandArgs, type Instruction, readInstructions } from '../../../../model/data/dockerfile.js'
+import { type BaseImage, type DockerfileInstruction, expandArgs, readInstructions } from '../../../../model/data/dockerfile.js'
 import { readImage } from '../../../../model/data/image.js'
 import type { BuildSettings } from '../../../../model/data/image-build.js'
 import { type Scoped, scopedImage } from '../../../../model/tenants/scope.js'
@@ -72,7 +72,7 @@ export function confineDockerfile(dockerfile: string, settings: BuildSettings, o
   return { text: `${lines.join('\n')}\n`, bases }
 }
 
-function flagsOf({ line, name, flags, rest, hasHeredoc, isTrigger }: Instruction): readonly string[] {
+function flagsOf({ line, name, flags, rest, hasHeredoc, isTrigger }: DockerfileInstruction): readonly string[] {
   const retained = flags.filter((flag) => !dispensableFlag.test(flag)).map((flag) => flag.replace(/="([^"]*)"$/, '=$1'))
   const unknown = retained.find((flag) => !plainFlag.test(flag) || !knownFlags[name]?.test(flag))
   const isOdd = !/^[A-Z]+$/.test(name) || (isTrigger && (name === 'FROM' || name === 'ONBUILD'))

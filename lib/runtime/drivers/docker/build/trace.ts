@@ -1,7 +1,7 @@
 /** Turns BuildKit's progress into lines, as `docker build --progress plain` does. Pure. @see StatusResponse in its control.proto */
 
 import { LineJoiner } from './output.js'
-import { Message } from './protobuf.js'
+import { ProtobufMessage } from './protobuf.js'
 
 const fields = {
   status: { vertexes: 1, logs: 3, warnings: 4 },
@@ -10,14 +10,14 @@ const fields = {
   warning: { text: 3 },
 } as const
 
-export class Trace {
+export class BuildTrace {
   /** The number of each step that was printed, by digest. */
   readonly #steps = new Map<string, number>()
   readonly #cached = new Set<string>()
   readonly #joiners = new Map<string, LineJoiner>()
 
   linesOf(status: Buffer): readonly string[] {
-    const message = new Message(status)
+    const message = new ProtobufMessage(status)
     const completed = message
       .messages(fields.status.vertexes)
       .filter((vertex) => vertex.messages(fields.vertex.completed).length > 0)
@@ -42,7 +42,7 @@ export class Trace {
     return joiner.add(chunk).map((line) => `#${this.#steps.get(digest) ?? 0} ${line}`)
   }
 
-  #step(vertex: Message): readonly string[] {
+  #step(vertex: ProtobufMessage): readonly string[] {
     const [digest, name] = [vertex.text(fields.vertex.digest), vertex.text(fields.vertex.name)]
     if (name.startsWith('[internal]') || vertex.messages(fields.vertex.started).length === 0) return []
     const lines: string[] = []

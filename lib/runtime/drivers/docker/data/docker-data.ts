@@ -7,16 +7,16 @@ import { isPath } from '../../../../model/data/volume.js'
 import { changesIn, PermanentMirrorError } from '../../../files/mirror/changes.js'
 import type { RootLook } from '../../../files/mirror/commands.js'
 import { reserveOf } from '../../../files/mirror/disk.js'
-import type { Peek } from '../../../files/mirror/peek.js'
+import type { DirectorySummary } from '../../../files/mirror/peek.js'
 import type { DataCalls, DataPlace, DataSurvey } from '../../engine-data.js'
 import { freeBytesMin } from '../engine-watch.js'
-import { label, volumeLabel } from '../labels.js'
+import { dockerLabels, volumeLabel } from '../labels.js'
 import { findVolume, removeVolume } from '../volume-mounts.js'
-import { Incoming } from './incoming.js'
+import { IncomingTransfer } from './incoming.js'
 import { containersAt, nameOf, requireVolumes, volumeAt } from './locations.js'
-import { Outgoing } from './outgoing.js'
-import { type DataSessionDeps, Session } from './session.js'
-import { Upload } from './upload.js'
+import { OutgoingTransfer } from './outgoing.js'
+import { type DataSessionDeps, TransferSession } from './session.js'
+import { ImportSession } from './upload.js'
 
 type Calls = {
   readonly [M in Exclude<keyof DataCalls, 'fetchImage'>]: (
@@ -28,31 +28,31 @@ type Calls = {
 export class DockerData {
   readonly #deps: DataSessionDeps
   /** By id and role. */
-  readonly #sessions = new Map<string, Session>()
+  readonly #sessions = new Map<string, TransferSession>()
 
   readonly calls: Calls = {
     lookAtData: ({ places }, signal) => this.#inspect(places, signal),
     surveyData: ({ places }, signal) => this.#survey(places, signal),
     checkCopy: ({ places }, signal) => this.#check(places, signal),
     offerPass: async ({ id, places, pass, stillness }) => {
-      const session = this.#session(`${id} out`, () => new Outgoing(this.#deps, places))
+      const session = this.#session(`${id} out`, () => new OutgoingTransfer(this.#deps, places))
       session.allow(pass, stillness)
       return session.offer
     },
     startPass: async (order) => {
-      this.#session(`${order.id} in`, () => new Incoming(this.#deps, order.id, order.places)).start(order)
+      this.#session(`${order.id} in`, () => new IncomingTransfer(this.#deps, order.id, order.places)).start(order)
       return null
     },
     readPass: async ({ id, pass }) => {
       const session = this.#sessions.get(`${id} in`)
-      if (session instanceof Incoming) return await session.read(pass)
+      if (session instanceof IncomingTransfer) return await session.read(pass)
       throw new Error('the peer has restarted')
     },
     readPause: async ({ id }) => {
       const session = this.#sessions.get(`${id} out`)
-      return session instanceof Outgoing ? session.pausedMs : 0
+      return session instanceof OutgoingTransfer ? session.pausedMs : 0
     },
-    offerUpload: async (order) => this.#session(`${order.id} up`, () => new Upload(this.#deps, order)).offer,
+    offerUpload: async (order) => this.#session(`${order.id} up`, () => new ImportSession(this.#deps, order)).offer,
     endData: ({ id }) => this.close(`${id} `),
     discardData: (order, signal) => this.#discard(order, signal),
   }
@@ -70,12 +70,12 @@ export class DockerData {
   }
 
   /** For a peer that cannot read the engine's files itself. The volumes must exist. */
-  async peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly Peek[]> {
+  async peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly DirectorySummary[]> {
     const locations = volumes.map((source) => ({ source }))
-    return JSON.parse(String(await this.#once('peek', locations, signal))) as readonly Peek[]
+    return JSON.parse(String(await this.#once('peek', locations, signal))) as readonly DirectorySummary[]
   }
 
-  #session<Kind extends Session>(key: string, make: () => Kind): Kind {
+  #session<Kind extends TransferSession>(key: string, make: () => Kind): Kind {
     const known = this.#sessions.get(key)
     const session = known === undefined || known.ended.aborted ? make() : (known as Kind)
     this.#sessions.set(key, session)
@@ -101,7 +101,7 @@ export class DockerData {
     const { engine, node } = this.#deps
     await requireVolumes(engine, locations)
     const found = JSON.parse(String(await this.#once('survey', locations, signal))) as DataSurvey
-    const stranger = (await containersAt(engine, locations, 'any')).find(({ Labels }) => Labels?.[label.node] !== node)
+    const stranger = (await containersAt(engine, locations, 'any')).find(({ Labels }) => Labels?.[dockerLabels.node] !== node)
     // The engine's volumes may have a disk of their own.
     const engineDisk = found.places[locations.findIndex(({ source }) => volumeAt(source))]?.disk ?? found.engineDisk
     const startBytes = engineDisk.sizeBytes === found.engineDisk.sizeBytes ? freeBytesMin - reserveOf(engineDisk.sizeBytes) : 0
@@ -142,7 +142,7 @@ export class DockerData {
     locations: readonly DataPlace[],
     signal: AbortSignal,
   ): Promise<Buffer | undefined> {
-    const session = new Session(
+    const session = new TransferSession(
       this.#deps,
       locations,
       type === 'look' || type === 'clear' ? 'write' : 'read',

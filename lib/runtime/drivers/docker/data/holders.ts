@@ -3,12 +3,12 @@
  * gets one that is never started, which keeps `docker volume prune` away.
  */
 import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
-import { type Engine, ignoring } from '../engine.js'
-import { label } from '../labels.js'
+import { type Engine, ignoreStatuses } from '../engine.js'
+import { dockerLabels } from '../labels.js'
 import { findVolume } from '../volume-mounts.js'
 import { emptyImage } from './empty-image.js'
 
-export class Holders {
+export class HolderContainers {
   readonly #engine: Engine
   readonly #node: string
   readonly #wanted: Set<string>
@@ -46,18 +46,23 @@ export class Holders {
     const body = {
       Image: await emptyImage(this.#engine, signal),
       Cmd: ['never-started'],
-      Labels: { [label.node]: this.#node, [label.task]: name, [label.container]: name, [label.holds]: volume },
+      Labels: {
+        [dockerLabels.node]: this.#node,
+        [dockerLabels.task]: name,
+        [dockerLabels.container]: name,
+        [dockerLabels.holds]: volume,
+      },
       HostConfig: {
         Mounts: [{ Type: 'volume', Source: volume, Target: '/held', ReadOnly: true, VolumeOptions: { NoCopy: true } }],
         NetworkMode: 'none',
       },
     }
-    await this.#engine.call('POST', '/containers/create', { query: { name }, body, signal }).catch(ignoring(409))
+    await this.#engine.call('POST', '/containers/create', { query: { name }, body, signal }).catch(ignoreStatuses(409))
   }
 
   async #remove(volume: string, signal: AbortSignal): Promise<void> {
     const name = this.#nameOf(volume)
-    await this.#engine.call('DELETE', `/containers/${name}`, { signal }).catch(ignoring(404))
+    await this.#engine.call('DELETE', `/containers/${name}`, { signal }).catch(ignoreStatuses(404))
     this.#held.delete(volume)
     this.#wanted.delete(name)
   }

@@ -5,11 +5,11 @@ import { withFailedNode } from '../../../../model/legacy-text/errors.js'
 import { changesIn, PermanentMirrorError } from '../../../files/mirror/changes.js'
 import type { DataCalls, DataPlace, PassReport } from '../../engine-data.js'
 import { containersAt, createVolumes, nameOf } from './locations.js'
-import { type DataSessionDeps, Session } from './session.js'
+import { type DataSessionDeps, TransferSession } from './session.js'
 
 type Order = DataCalls['startPass'][0]
 
-export class Incoming extends Session {
+export class IncomingTransfer extends TransferSession {
   readonly #passes = new Map<number, PassReport>()
   #queueTail: Promise<void> = Promise.resolve()
   #current: PassReport = { doneBytes: 0, totalBytes: 0 }

@@ -17,9 +17,9 @@ import { legacyDiskFull } from '../../../../model/legacy-text/transfer.js'
 import { PermanentMirrorError } from '../../../files/mirror/changes.js'
 import { commandBytes, type MoverCommand, moverProgram } from '../../../files/mirror/commands.js'
 import type { DataPlace } from '../../engine-data.js'
-import { type Engine, ignoring } from '../engine.js'
+import { type Engine, ignoreStatuses } from '../engine.js'
 import { pathsOfNode } from '../host/probe.js'
-import { label, moverService } from '../labels.js'
+import { dockerLabels, moverService } from '../labels.js'
 import { emptyImage } from './empty-image.js'
 import { innerVolumesOf } from './inner-volumes.js'
 import { volumeAt } from './locations.js'
@@ -36,7 +36,7 @@ const startWithinMs = 60_000
 /** Node cannot sync a file system, create a named pipe or read an ACL. */
 const tools = ['sync', 'mkfifo', 'tar']
 
-export class Mover {
+export class DataMover {
   readonly #socket: string
   readonly close: () => Promise<void>
 
@@ -50,7 +50,7 @@ export class Mover {
     { engine, node, cluster, reserve }: MoverDeps,
     locations: readonly DataPlace[],
     access: 'read' | 'write',
-  ): Promise<Mover> {
+  ): Promise<DataMover> {
     const name = `${moverService}-${randomUUID().slice(0, 13)}`
     const { dir, release } = await reserve(name)
     let held: Socket | undefined
@@ -66,7 +66,12 @@ export class Mover {
       const signal = AbortSignal.timeout(startWithinMs)
       const Image = await emptyImage(engine, signal)
       const inner = await innerVolumesOf({ engine, node, cluster }, locations, access, signal)
-      const Labels = { [label.node]: node, [label.task]: name, [label.container]: name, [label.serviceName]: moverService }
+      const Labels = {
+        [dockerLabels.node]: node,
+        [dockerLabels.task]: name,
+        [dockerLabels.container]: name,
+        [dockerLabels.serviceName]: moverService,
+      }
       await engine.call('POST', '/containers/create', {
         query: { name },
         body: { ...(await bodyOf(locations, inner, access, dir)), Image, Labels },
@@ -74,7 +79,7 @@ export class Mover {
       await engine.call('POST', `/containers/${name}/start`)
       held = await firstConnection(engine, name, `${dir}/s`)
       held.write(lineOf({ type: 'hold' }))
-      return new Mover(`${dir}/s`, close)
+      return new DataMover(`${dir}/s`, close)
     } catch (error) {
       await close()
       if (/no space left|disk quota/i.test(messageOf(error))) throw new PermanentMirrorError(legacyDiskFull)
@@ -110,7 +115,7 @@ async function firstConnection(engine: Engine, name: string, path: string): Prom
     if (await once(socket, 'connect').then(Boolean, () => false)) return socket.unref()
     await sleep(10)
     if (tries % 100 > 0) continue
-    const found = await engine.read<{ State: { Running: boolean } }>(`/containers/${name}/json`).catch(ignoring(404))
+    const found = await engine.read<{ State: { Running: boolean } }>(`/containers/${name}/json`).catch(ignoreStatuses(404))
     if (found?.State.Running) continue
     const log = await text(await engine.stream('GET', `/containers/${name}/logs`, { query: { stderr: true, tail: 20 } }))
     throw new PermanentMirrorError(

@@ -1,17 +1,17 @@
 /** The sending end of a transfer or an export. */
 import { messageOf } from '../../../../base/errors.js'
-import { type Change, changesIn, frameOf, framesOf, PermanentMirrorError } from '../../../files/mirror/changes.js'
+import { changesIn, frameOf, framesOf, type MirrorChange, PermanentMirrorError } from '../../../files/mirror/changes.js'
 import { tarOf } from '../../../files/mirror-to-tar.js'
 import type { DataPlace, Stillness } from '../../engine-data.js'
-import { ignoring } from '../engine.js'
-import { label } from '../labels.js'
+import { ignoreStatuses } from '../engine.js'
+import { dockerLabels } from '../labels.js'
 import { containersAt, nameOf, requireVolumes } from './locations.js'
-import { type DataSessionDeps, Session } from './session.js'
+import { type DataSessionDeps, TransferSession } from './session.js'
 
 /** A copy is given up before it keeps a task from its work for longer. */
 const pausedMaxMs = 60_000
 
-export class Outgoing extends Session {
+export class OutgoingTransfer extends TransferSession {
   readonly offer
   /** The leader decides this, because the reader may be a worker. */
   readonly #stillness = new Map<number, Stillness>()
@@ -72,7 +72,7 @@ export class Outgoing extends Session {
       for (const { Id } of stillness === 'paused' ? await this.#ownWriters() : []) {
         if (paused.length === 0) this.#pause = { startMs: performance.now() }
         paused.push(Id)
-        await this.deps.setPaused(Id, true).catch(ignoring(404, 409))
+        await this.deps.setPaused(Id, true).catch(ignoreStatuses(404, 409))
       }
       await this.#checkStill(stillness)
       // Only the locations of a snapshot have a `part`, and nothing writes those.
@@ -102,14 +102,14 @@ export class Outgoing extends Session {
   }
 
   /** An export fails before its checksum is written, because a pipe's reader may keep the archive despite the failure. */
-  async *#stillToTheEnd(frames: AsyncIterable<Uint8Array>, stillness: Stillness): AsyncGenerator<Change> {
+  async *#stillToTheEnd(frames: AsyncIterable<Uint8Array>, stillness: Stillness): AsyncGenerator<MirrorChange> {
     yield* changesIn(frames)
     await this.#checkStill(stillness)
   }
 
   async #ownWriters() {
     const writers = await containersAt(this.deps.engine, this.places, 'write')
-    return writers.filter(({ Labels, State }) => Labels?.[label.node] === this.deps.node && State === 'running')
+    return writers.filter(({ Labels, State }) => Labels?.[dockerLabels.node] === this.deps.node && State === 'running')
   }
 
   /** The tables may not know of every container. */

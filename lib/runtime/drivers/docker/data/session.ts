@@ -4,7 +4,7 @@ import { anySignal } from '../../../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../../../base/errors.js'
 import type { MoverCommand } from '../../../files/mirror/commands.js'
 import type { DataHost, DataOffer, DataPlace } from '../../engine-data.js'
-import { Mover, type MoverDeps } from './mover.js'
+import { DataMover, type MoverDeps } from './mover.js'
 
 export interface DataSessionDeps extends MoverDeps {
   readonly retained?: { freeVolume(name: string): Promise<void> }
@@ -18,13 +18,13 @@ export interface DataSessionDeps extends MoverDeps {
 /** Long enough for a task's stop and an election. After it, the next pass has to read the target's files again. */
 const idleMs = 300_000
 
-export class Session {
+export class TransferSession {
   readonly deps: DataSessionDeps
   readonly places: readonly DataPlace[]
   readonly #ending = new AbortController()
-  readonly #start: () => Promise<Mover>
+  readonly #start: () => Promise<DataMover>
   readonly #idle = setTimeout(() => (this.#commands > 0 ? this.touch() : void this.close()), idleMs).unref()
-  #mover: Promise<Mover> | undefined
+  #mover: Promise<DataMover> | undefined
   #offer: Disposable | undefined
   #commands = 0
 
@@ -33,7 +33,7 @@ export class Session {
     this.places = locations
     this.#start = async () => {
       await prepare()
-      return await Mover.start(deps, locations, access)
+      return await DataMover.start(deps, locations, access)
     }
   }
 
@@ -53,7 +53,7 @@ export class Session {
     await (await this.#mover?.catch(() => undefined))?.close()
   }
 
-  async mover(): Promise<Mover> {
+  async mover(): Promise<DataMover> {
     this.ended.throwIfAborted()
     this.#mover ??= this.#start()
     return await this.#mover

@@ -4,9 +4,9 @@ import { buffer } from 'node:stream/consumers'
 import { changesIn, concurrentImportMessage } from '../../../files/mirror/changes.js'
 import type { DataCalls } from '../../engine-data.js'
 import { createVolumes } from './locations.js'
-import { type DataSessionDeps, Session } from './session.js'
+import { type DataSessionDeps, TransferSession } from './session.js'
 
-export class Upload extends Session {
+export class ImportSession extends TransferSession {
   readonly offer
   readonly #input = new PassThrough()
   readonly #bytesMax: number | undefined

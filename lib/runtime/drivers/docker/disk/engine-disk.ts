@@ -6,14 +6,14 @@ import { ownerOf } from '../../../../model/tenants/scope.js'
 import type { Assigned } from '../../driver.js'
 import type { EngineStore } from '../../engine-store.js'
 import { volumeLabel } from '../labels.js'
-import { Bystanders } from './bystanders.js'
 import { byteGauge, inodeGauge } from './gauges.js'
 import { DiskGuard, type GuardDeps } from './guard.js'
-import { Meter } from './meter.js'
-import { Reserve } from './reserve.js'
+import { DiskMeter } from './meter.js'
+import { DiskReserve } from './reserve.js'
 import { RetiredVolumes } from './retired.js'
 import { type DiskCheckDeps, VolumeInspector } from './volume-inspector.js'
-import { type WatchedUnit, type Writer, writerOf } from './writers.js'
+import { WriterDetector } from './writer-detector.js'
+import { type DiskWriter, type WatchedUnit, writerOf } from './writers.js'
 
 interface DiskDeps extends Pick<GuardDeps, 'logger' | 'root'>, DiskCheckDeps {
   /** On the disk of the peer's log. */
@@ -28,16 +28,16 @@ export class EngineDisk {
   readonly retired: RetiredVolumes
   readonly #deps: DiskDeps
   readonly #closing = new AbortController()
-  readonly #meter: Meter
+  readonly #meter: DiskMeter
   readonly #guards: readonly DiskGuard[]
-  readonly #bystanders = new Bystanders()
-  readonly #reserve: Reserve | undefined
+  readonly #bystanders = new WriterDetector()
+  readonly #reserve: DiskReserve | undefined
   /** By task. */
-  readonly #writers = new Map<string, Writer>()
+  readonly #writers = new Map<string, DiskWriter>()
 
   readonly calls: ReturnType<NonNullable<EngineStore['disk']>> = {
     measureData: async (question) => {
-      const writers = new Map<string, Writer[]>()
+      const writers = new Map<string, DiskWriter[]>()
       for (const writer of this.#writers.values())
         for (const { source } of writer.trees) if (!writers.get(source)?.push(writer)) writers.set(source, [writer])
       // A size may be minutes old, and the page cache forgets sooner.
@@ -63,8 +63,8 @@ export class EngineDisk {
   constructor(deps: DiskDeps) {
     const { signal: closing } = this.#closing
     this.#deps = deps
-    this.#reserve = deps.dir === undefined ? undefined : new Reserve(deps.dir)
-    this.#meter = new Meter(deps.engine, closing)
+    this.#reserve = deps.dir === undefined ? undefined : new DiskReserve(deps.dir)
+    this.#meter = new DiskMeter(deps.engine, closing)
     this.inspector = new VolumeInspector(deps)
     this.retired = new RetiredVolumes({ ...deps, closing })
     const relieve = () => this.retired.relieve()

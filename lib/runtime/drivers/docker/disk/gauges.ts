@@ -5,22 +5,22 @@ import { isPath } from '../../../../model/data/volume.js'
 import type { Engine } from '../engine.js'
 import { diskSpaceAt } from './reserve.js'
 import type { DiskSpace } from './rules.js'
-import { canWalk, deletedBytesOf, type Sizes, sizeOfLayer, sizeOfTree, sizesByEngine, type Tree } from './sizes.js'
-import type { Writer } from './writers.js'
+import { canWalk, type DataSizes, type DataTree, deletedBytesOf, sizeOfLayer, sizeOfTree, sizesByEngine } from './sizes.js'
+import type { DiskWriter } from './writers.js'
 
-export interface Gauge {
+export interface DiskGauge {
   /** Undefined if the peer cannot tell. */
   diskSpaceAt(path: string): Promise<DiskSpace | undefined>
   /** Measures the trees, and what the containers hold outside their mounts, whatever it costs. Never rejects. */
-  measure(trees: readonly Tree[], containers: readonly Writer[]): Promise<Sizes>
+  measure(trees: readonly DataTree[], containers: readonly DiskWriter[]): Promise<DataSizes>
 }
 
 const walksAtOnceMax = 4
 /** An inode counts as the space for which ext4 makes one. */
 const inodeBytes = 16 * 1_024
 
-export function byteGauge(engine: Engine, signal: AbortSignal): Gauge {
-  const ofContainer = async ({ container, logDir, pids }: Writer): Promise<Sizes> => {
+export function byteGauge(engine: Engine, signal: AbortSignal): DiskGauge {
+  const ofContainer = async ({ container, logDir, pids }: DiskWriter): Promise<DataSizes> => {
     const layerBytes = await sizeOfLayer(engine, container, signal)
     if (layerBytes === undefined) return new Map()
     const logs = { source: container, path: logDir }
@@ -32,8 +32,8 @@ export function byteGauge(engine: Engine, signal: AbortSignal): Gauge {
     diskSpaceAt,
     measure(trees, containers) {
       const limit = limitConcurrency(walksAtOnceMax)
-      let byEngine: Promise<Sizes> | undefined
-      const ofTree = async (tree: Tree): Promise<Sizes> => {
+      let byEngine: Promise<DataSizes> | undefined
+      const ofTree = async (tree: DataTree): Promise<DataSizes> => {
         if (isPath(tree.source) || (await canWalk(tree))) return await limit(() => sizeOfTree(tree, signal))
         byEngine ??= sizesByEngine(engine, signal)
         const sizeBytes = (await byEngine).get(tree.source)
@@ -45,7 +45,7 @@ export function byteGauge(engine: Engine, signal: AbortSignal): Gauge {
 }
 
 /** The engine counts no files, so only root has this gauge. */
-export function inodeGauge(signal: AbortSignal): Gauge {
+export function inodeGauge(signal: AbortSignal): DiskGauge {
   return {
     async diskSpaceAt(path) {
       const disk = await statfs(path).catch(() => undefined)
@@ -60,6 +60,6 @@ export function inodeGauge(signal: AbortSignal): Gauge {
   }
 }
 
-async function merged(parts: readonly Promise<Sizes>[]): Promise<Sizes> {
+async function merged(parts: readonly Promise<DataSizes>[]): Promise<DataSizes> {
   return new Map((await Promise.all(parts)).flatMap((sizes) => [...sizes]))
 }

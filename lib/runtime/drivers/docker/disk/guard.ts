@@ -2,18 +2,18 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { anySignal } from '../../../../base/async/any-signal.js'
 import type { Logger } from '../../../../base/logger.js'
-import { Bystanders } from './bystanders.js'
-import type { Gauge } from './gauges.js'
-import type { Reserve } from './reserve.js'
-import { blameAmong, type DiskSpace, hasAmpleSpace, isSampleDue, resumeBytesAfter, type Sample } from './rules.js'
-import type { Sizes } from './sizes.js'
-import type { Writer } from './writers.js'
+import type { DiskGauge } from './gauges.js'
+import type { DiskReserve } from './reserve.js'
+import { blameAmong, type DiskSample, type DiskSpace, hasAmpleSpace, isSampleDue, resumeBytesAfter } from './rules.js'
+import type { DataSizes } from './sizes.js'
+import { WriterDetector } from './writer-detector.js'
+import type { DiskWriter } from './writers.js'
 
 export interface GuardDeps {
-  readonly gauge: Gauge
+  readonly gauge: DiskGauge
   readonly logger: Logger
   readonly closing: AbortSignal
-  readonly reserve?: Reserve | undefined
+  readonly reserve?: DiskReserve | undefined
   /** Deletes what may go before a task is stopped. Resolves with true if that has freed some space. */
   relieve?(): Promise<boolean>
   /** The engine's directory. Undefined while the engine does not respond. */
@@ -28,12 +28,12 @@ const baselineWithinMs = 2_000
 export class DiskGuard {
   readonly #deps: GuardDeps
   /** An ended writer stays for one check, because a task that fills the disk often exits over that. Later growth may be a restore. */
-  readonly #writers = new Set<Writer>()
+  readonly #writers = new Set<DiskWriter>()
   /** By service. */
   readonly #holds = new Map<string, { readonly program: string; resumeBytes: number }>()
-  #last: (Sample & { readonly sizes: Map<string, number> }) | undefined
-  readonly #bystanders = new Bystanders()
-  #taken: Sizes = new Map()
+  #last: (DiskSample & { readonly sizes: Map<string, number> }) | undefined
+  readonly #bystanders = new WriterDetector()
+  #taken: DataSizes = new Map()
   #loop: Promise<void> | undefined
 
   constructor(deps: GuardDeps) {
@@ -50,7 +50,7 @@ export class DiskGuard {
   }
 
   /** Another image, command or set of mounts may be the fix, so such a task gets its chance. */
-  async awaitFreeSpace(task: Writer['task'], signal: AbortSignal): Promise<void> {
+  async awaitFreeSpace(task: DiskWriter['task'], signal: AbortSignal): Promise<void> {
     const unwanted = anySignal([signal, this.#deps.closing])
     while (this.#holds.get(task.service)?.program === programOf(task))
       await sleep(checkIntervalMs.low, undefined, { signal: unwanted })
@@ -58,7 +58,7 @@ export class DiskGuard {
   }
 
   /** Resolves when the writer's growth can be told from what was there before. */
-  async watch(writer: Writer, state: 'new' | 'running'): Promise<void> {
+  async watch(writer: DiskWriter, state: 'new' | 'running'): Promise<void> {
     for (const old of this.#writers) if (old.hasEnded && old.task.service === writer.task.service) this.#forget(old)
     this.#writers.add(writer)
     this.#loop ??= this.#run()
@@ -66,7 +66,7 @@ export class DiskGuard {
     if (state === 'new') await Promise.race([baseline, sleep(baselineWithinMs, undefined, { ref: false })])
   }
 
-  async #takeBaseline(writer: Writer, state: 'new' | 'running'): Promise<void> {
+  async #takeBaseline(writer: DiskWriter, state: 'new' | 'running'): Promise<void> {
     const { gauge, reserve } = this.#deps
     const space = await this.#diskSpace()
     if (space === undefined || hasAmpleSpace(space)) return
@@ -114,7 +114,7 @@ export class DiskGuard {
     await reserve?.take()
   }
 
-  #fillersAmong(writers: readonly Writer[], now: Sample): readonly Writer[] {
+  #fillersAmong(writers: readonly DiskWriter[], now: DiskSample): readonly DiskWriter[] {
     this.#bystanders.update(now.sizes, writers)
     const active = writers.map((each) => ({
       ...each,
@@ -125,7 +125,7 @@ export class DiskGuard {
     return fillers
   }
 
-  async #stop({ task, kill }: Writer, space: DiskSpace): Promise<void> {
+  async #stop({ task, kill }: DiskWriter, space: DiskSpace): Promise<void> {
     const fields = { task: task.id, namespace: task.spec.namespace, freeBytes: space.freeBytes }
     this.#holds.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(space) })
     await kill().catch(() => undefined) // the next sample finds it again
@@ -133,7 +133,7 @@ export class DiskGuard {
   }
 
   /** Keeps the baselines of writers that came during the sample, and of sources that it could not measure. */
-  #remember(sample: Sample): void {
+  #remember(sample: DiskSample): void {
     const sizes = this.#last?.sizes ?? new Map<string, number>()
     const watched = new Set([...this.#writers].flatMap(({ sources }) => sources))
     for (const [source, sizeBytes] of sample.sizes) sizes.set(source, sizeBytes)
@@ -141,7 +141,7 @@ export class DiskGuard {
     this.#last = { ...sample, sizes }
   }
 
-  #forget(writer: Writer): void {
+  #forget(writer: DiskWriter): void {
     this.#writers.delete(writer)
     this.#bystanders.ended(writer)
     this.#last?.sizes.delete(writer.container)
@@ -153,6 +153,6 @@ export class DiskGuard {
   }
 }
 
-function programOf({ spec: { image, localImage, command, mounts = [] } }: Writer['task']): string {
+function programOf({ spec: { image, localImage, command, mounts = [] } }: DiskWriter['task']): string {
   return JSON.stringify([image, localImage, command, mounts.map(({ target, readOnly }) => [target, readOnly])])
 }

@@ -7,13 +7,13 @@ import type { Engine } from '../engine.js'
 import { volumeLabel } from '../labels.js'
 import { readVolumes } from '../volume-mounts.js'
 import { pausesAfter } from './rules.js'
-import { canWalk, type Sizes, sizeOfTree, sizesByEngine, type Tree } from './sizes.js'
+import { canWalk, type DataSizes, type DataTree, sizeOfTree, sizesByEngine } from './sizes.js'
 
 type Question = DiskCalls['measureData'][0]
 
 interface Job {
-  readonly measure: () => Promise<Sizes>
-  sizes: Sizes
+  readonly measure: () => Promise<DataSizes>
+  sizes: DataSizes
   costMs: number
   endedAtMs: number
   isRunning: boolean
@@ -27,7 +27,7 @@ const listing = { factor: 500, pauseMaxMs: 60_000 }
 /** With one lane, a huge volume would hold up all others. */
 const lanesMax = 2
 
-export class Meter {
+export class DiskMeter {
   readonly #engine: Engine
   readonly #closing: AbortSignal
   #jobs = new Map<string, Job>()
@@ -91,7 +91,7 @@ export class Meter {
 }
 
 /** Copies and read-only sent files have quotas of their own. */
-async function treesOf(engine: Engine, { sources, clusters }: Question, signal: AbortSignal): Promise<readonly Tree[]> {
+async function treesOf(engine: Engine, { sources, clusters }: Question, signal: AbortSignal): Promise<readonly DataTree[]> {
   const named = new Set(sources)
   const volumes = (await readVolumes(engine, [], signal)).filter(({ Name, Labels, Driver, Options }) => {
     // No command removes the volume of an earlier cluster's slot, so it counts only while a task names it.

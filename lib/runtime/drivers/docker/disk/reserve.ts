@@ -15,7 +15,7 @@ export async function diskSpaceAt(path: string): Promise<DiskSpace | undefined> 
   return disk?.blocks ? { freeBytes: disk.bavail * disk.bsize, totalBytes: disk.blocks * disk.bsize } : undefined
 }
 
-export class Reserve {
+export class DiskReserve {
   readonly #dir: string
   #isTaken = false
 

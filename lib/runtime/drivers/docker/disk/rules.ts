@@ -1,5 +1,5 @@
 /** Decides how often data is measured, when a disk is in danger, and which writers fill it. Pure. */
-import type { Sizes } from './sizes.js'
+import type { DataSizes } from './sizes.js'
 
 const mebibyte = 1024 ** 2
 /** Measurements take this share of the time, which leaves room for the leader's questions within 1% of a core. */
@@ -35,9 +35,9 @@ export function isUnderPressure(space: DiskSpace): boolean {
   return space.freeBytes < 2.5 * floorOf(space)
 }
 
-export interface Sample extends DiskSpace {
+export interface DiskSample extends DiskSpace {
   readonly atMs: number
-  readonly sizes: Sizes
+  readonly sizes: DataSizes
 }
 
 /** The steps shrink with the space. So a steady disk costs nothing, and a filling one is measured ever more often. */
@@ -48,10 +48,10 @@ export function isSampleDue(last: DiskSpace, { freeBytes }: DiskSpace): boolean 
 /** A measurement and a kill take about this long, so a fast writer is stopped above the floor. */
 const reactionMs = 2_000
 
-export interface Blame<Writer> {
+export interface DiskFillers<Writer> {
   readonly fillers: readonly Writer[]
   /** By source, its growth in the unbroken run of samples in which its writers took most of the lost space. */
-  readonly taken: Sizes
+  readonly taken: DataSizes
 }
 
 /**
@@ -60,10 +60,10 @@ export interface Blame<Writer> {
  */
 export function blameAmong<Writer extends { readonly sources: readonly string[] }>(
   writers: readonly Writer[],
-  last: Sample,
-  now: Sample,
-  takenBefore: Sizes,
-): Blame<Writer> {
+  last: DiskSample,
+  now: DiskSample,
+  takenBefore: DataSizes,
+): DiskFillers<Writer> {
   const [floor, lostBytes] = [floorOf(now), last.freeBytes - now.freeBytes]
   const grown = (source: string): number =>
     Math.max(0, (now.sizes.get(source) ?? 0) - (last.sizes.get(source) ?? Number.POSITIVE_INFINITY))

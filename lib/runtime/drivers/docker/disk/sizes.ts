@@ -3,10 +3,10 @@ import { spawn } from 'node:child_process'
 import { access, readdir, readlink, stat, statfs } from 'node:fs/promises'
 import type { Engine } from '../engine.js'
 
-export type Sizes = ReadonlyMap<string, number>
+export type DataSizes = ReadonlyMap<string, number>
 
 /** A volume's name or a path, and the directory that has its data. */
-export interface Tree {
+export interface DataTree {
   readonly source: string
   readonly path: string
 }
@@ -15,7 +15,7 @@ export interface Tree {
 const measureWithinMs = 600_000
 
 /** Only root can read all of a volume, and only if it sees the engine's files. */
-export async function canWalk({ path }: Tree): Promise<boolean> {
+export async function canWalk({ path }: DataTree): Promise<boolean> {
   return (
     process.getuid?.() === 0 &&
     (await access(path).then(
@@ -26,8 +26,12 @@ export async function canWalk({ path }: Tree): Promise<boolean> {
 }
 
 /** `du` keeps the walk off the threads that write the log. It counts hard links once, and no holes. */
-export function sizeOfTree({ source, path }: Tree, signal: AbortSignal, unit = { flag: '-k', bytes: 1_024 }): Promise<Sizes> {
-  return new Promise<Sizes>((resolve, reject) => {
+export function sizeOfTree(
+  { source, path }: DataTree,
+  signal: AbortSignal,
+  unit = { flag: '-k', bytes: 1_024 },
+): Promise<DataSizes> {
+  return new Promise<DataSizes>((resolve, reject) => {
     const env = { PATH: '/usr/bin:/bin:/run/current-system/sw/bin', LC_ALL: 'C' }
     const du = spawn('du', ['-sxH', unit.flag, path], {
       env,
@@ -51,7 +55,7 @@ export function sizeOfTree({ source, path }: Tree, signal: AbortSignal, unit = {
 }
 
 /** The engine measures all its volumes at once, and counts holes as data. */
-export async function sizesByEngine(engine: Engine, signal: AbortSignal): Promise<Sizes> {
+export async function sizesByEngine(engine: Engine, signal: AbortSignal): Promise<DataSizes> {
   type Usage = { readonly Volumes?: readonly { Name: string; UsageData?: { Size: number } }[] | null }
   const request = { query: { type: 'volume' }, signal, timeoutMs: measureWithinMs }
   const { Volumes } = await engine.read<Usage>('/system/df', request).catch((): Usage => ({}))

@@ -1,22 +1,22 @@
 /** Inspects volumes for the leader: whether they are empty, whether they hold a database, and how large they are. */
 import { databaseMarkers } from '../../../../model/data/database-markers.js'
-import { type Peek, peekAt } from '../../../files/mirror/peek.js'
+import { type DirectorySummary, peekAt } from '../../../files/mirror/peek.js'
 import type { SlotCalls, VolumeLook } from '../../engine-slots.js'
 import type { Engine } from '../engine.js'
 import { findVolume } from '../volume-mounts.js'
 import { byteGauge } from './gauges.js'
-import { canWalk, type Tree } from './sizes.js'
+import { canWalk, type DataTree } from './sizes.js'
 
 export interface DiskCheckDeps {
   readonly engine: Engine
   /** Inspects from inside a container. */
-  peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly Peek[]>
+  peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly DirectorySummary[]>
 }
 
 interface Remembered {
   readonly firstAtMs: number
   readonly atMs: number
-  readonly peek: Peek | undefined
+  readonly peek: DirectorySummary | undefined
 }
 
 /** A routine inspection that needs a container is repeated after a quarter of the time since the first, up to this limit. */
@@ -33,7 +33,7 @@ export class VolumeInspector {
 
   async at({ names, depth }: SlotCalls['lookAtVolumes'][0], signal: AbortSignal): Promise<readonly VolumeLook[]> {
     const { engine } = this.#deps
-    const [trees, closed, peeks] = [[] as Tree[], [] as string[], new Map<string, Peek | undefined>()]
+    const [trees, closed, peeks] = [[] as DataTree[], [] as string[], new Map<string, DirectorySummary | undefined>()]
     for (const source of names) {
       const path = (await findVolume(engine, source, signal))?.Mountpoint
       if (path === undefined) continue
@@ -62,7 +62,7 @@ export class VolumeInspector {
     for (const [name, { atMs }] of this.#remembered) if (performance.now() - atMs > 2 * pauseMaxMs) this.#remembered.delete(name)
     for (let from = 0; from < names.length; from += volumesPerContainer) {
       const some = names.slice(from, from + volumesPerContainer)
-      const peeks = await this.#deps.peek(some, signal).catch((): readonly Peek[] => [])
+      const peeks = await this.#deps.peek(some, signal).catch((): readonly DirectorySummary[] => [])
       const atMs = performance.now()
       for (const [index, name] of some.entries())
         this.#remembered.set(name, { firstAtMs: this.#remembered.get(name)?.firstAtMs ?? atMs, atMs, peek: peeks[index] })

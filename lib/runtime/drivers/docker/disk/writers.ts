@@ -6,7 +6,7 @@ import { legacyTaskText } from '../../../../model/legacy-text/tasks.js'
 import type { Assigned } from '../../driver.js'
 import { processesOf, writtenBytesOf } from '../container-usage.js'
 import type { Engine } from '../engine.js'
-import { liesElsewhere, type Tree } from './sizes.js'
+import { type DataTree, liesElsewhere } from './sizes.js'
 
 export interface WatchedUnit {
   /** Undefined until the container has started. */
@@ -14,12 +14,12 @@ export interface WatchedUnit {
   evict(reason: string): Promise<void>
 }
 
-export interface Writer {
+export interface DiskWriter {
   readonly task: Pick<Assigned, 'id' | 'service' | 'spec'>
   readonly container: string
-  readonly trees: readonly Tree[]
+  readonly trees: readonly DataTree[]
   /** The trees that may lie on the engine's disk. */
-  readonly guarded: readonly Tree[]
+  readonly guarded: readonly DataTree[]
   readonly logDir: string
   /** Undefined if the engine does not name it, as with containerd's image store. */
   readonly layerDir: string | undefined
@@ -40,7 +40,7 @@ export async function writerOf(
   input: Assigned,
   container: string,
   unit: WatchedUnit,
-): Promise<Writer> {
+): Promise<DiskWriter> {
   const { id, service, spec } = input
   const { Mounts, GraphDriver } = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${container}/json`)
   // Any other path of the host may be huge, and have other writers.
@@ -49,7 +49,7 @@ export async function writerOf(
   const isRemote = (target: string) =>
     spec.mounts?.some((each) => each.type === 'volume' && each.target === target && !isOnNodeDisk(each))
   const trees = Mounts.filter(({ Destination }) => !isRemote(Destination)).flatMap(
-    ({ RW, Name, Source: path, Destination }): Tree[] => {
+    ({ RW, Name, Source: path, Destination }): DataTree[] => {
       // Older engines mount a directory of a volume by its path.
       const [, top = path, volume = Name] = /^(.*\/volumes\/([^/]+)\/_data)\//.exec(path) ?? []
       return RW && (volume || isCreated(Destination)) ? [{ source: volume || path, path: top }] : []

@@ -11,8 +11,8 @@ import { type HostProblem, hostProblem, uncheckedHost } from '../../../../model/
 import { capabilitiesIn, capabilityNumbers } from '../../capabilities.js'
 import type { DriverHost } from '../../driver.js'
 import { type EngineInfo, hiddenBridgesReason } from '../engine-watch.js'
-import { findSuspects, forwardRemedy, inputRemedy, type Suspects } from './nftables.js'
-import { outsideName, type ProbeDeps, type ProbeResult, probe } from './probe.js'
+import { findSuspects, forwardRemedy, inputRemedy, type SuspectChains } from './nftables.js'
+import { type NetworkProbeResult, outsideName, type ProbeDeps, probeContainerNetwork } from './probe.js'
 
 export interface HostDeps extends ProbeDeps, Pick<DriverHost, 'logger' | 'statusChanged'> {
   /** Rejects with the engine's trouble. */
@@ -26,7 +26,7 @@ const checkIntervalMs = { periodic: 10_000, fresh: 2_000 }
 /** Covers the start of the proxy and of two containers on a busy host. */
 const probeMs = 40_000
 
-export class HostCheck {
+export class HostChecker {
   /** Names the firewall and the rule to add, while that firewall blocks containers. */
   blocker: string | undefined
   readonly #deps: HostDeps
@@ -85,7 +85,7 @@ export class HostCheck {
     return done
   }
 
-  #recordProbe(suspects: Suspects, result: ProbeResult): void {
+  #recordProbe(suspects: SuspectChains, result: NetworkProbeResult): void {
     const isBlocked = suspects.chains.length > 0 && (result === 'no-answer' || result === 'no-connection')
     const blocker = isBlocked ? legacyDriverText({ code: 'firewall-blocks' }, `run: ${inputRemedy(suspects)}`) : undefined
     if (blocker === this.blocker) return
@@ -94,10 +94,12 @@ export class HostCheck {
     this.#deps.statusChanged()
   }
 
-  #probe(options: { readonly queriesOutside: boolean }): Promise<ProbeResult> {
+  #probe(options: { readonly queriesOutside: boolean }): Promise<NetworkProbeResult> {
     const overdue = new AbortController()
     const timer = setTimeout(() => overdue.abort(), probeMs)
-    return probe(this.#deps, options, anySignal([this.#closing.signal, overdue.signal])).finally(() => clearTimeout(timer))
+    return probeContainerNetwork(this.#deps, options, anySignal([this.#closing.signal, overdue.signal])).finally(() =>
+      clearTimeout(timer),
+    )
   }
 
   async #check(): Promise<readonly HostProblem[]> {
@@ -128,7 +130,7 @@ export class HostCheck {
     }
   }
 
-  async #problemsOf(result: ProbeResult): Promise<readonly HostProblem[]> {
+  async #problemsOf(result: NetworkProbeResult): Promise<readonly HostProblem[]> {
     const rules = await ruleset()
     const suspects = findSuspects(rules, 'input')
     this.#rules = suspects.rules

@@ -1,9 +1,9 @@
 import type Dockerode from 'dockerode'
 import { driverDirOf } from '../../driver-dir.js'
 import { ownContainers } from '../create-container.js'
-import { Engine, ignoring } from '../engine.js'
-import { label } from '../labels.js'
-import { Networks } from '../network/networks.js'
+import { Engine, ignoreStatuses } from '../engine.js'
+import { dockerLabels } from '../labels.js'
+import { BridgeNetworks } from '../network/networks.js'
 import { resolveDockerOptions } from '../options.js'
 import { PayloadFiles } from '../payload-files.js'
 import { RecordFile } from '../reuse/records.js'
@@ -24,12 +24,15 @@ export async function removeLeftoverContainers(node: string, socket: string, dir
     const own = await containersOf(engine, node, dir)
     await Promise.all(
       own.map(async ({ Id, isRetained }) => {
-        await engine.call('POST', `/containers/${Id}/stop`, { timeoutMs: Number.POSITIVE_INFINITY }).catch(ignoring(304, 404))
-        if (!isRetained) await engine.call('DELETE', `/containers/${Id}`, { query: { force: true } }).catch(ignoring(404, 409))
+        await engine
+          .call('POST', `/containers/${Id}/stop`, { timeoutMs: Number.POSITIVE_INFINITY })
+          .catch(ignoreStatuses(304, 404))
+        if (!isRetained)
+          await engine.call('DELETE', `/containers/${Id}`, { query: { force: true } }).catch(ignoreStatuses(404, 409))
       }),
     )
     await new PayloadFiles(settings.secretsDir, node).keepOnly(new Set())
-    await new Networks(engine, node, settings.pools).prune()
+    await new BridgeNetworks(engine, node, settings.pools).prune()
     return removedNames(own)
   } finally {
     engine.close()
@@ -46,7 +49,7 @@ async function containersOf(engine: Engine, node: string, dir: string): Promise<
   const records = await new RecordFile(driverDirOf(dir, 'docker')).read()
   const isRetained = (container: Dockerode.ContainerInfo): boolean =>
     records?.some(({ name, key, isDiscarded }) => name === nameOf(container) && key !== undefined && !isDiscarded) ??
-    label.key in container.Labels
+    dockerLabels.key in container.Labels
   return (await ownContainers(engine, node)).map((container) => ({ ...container, isRetained: isRetained(container) }))
 }
 
@@ -55,5 +58,5 @@ function removedNames(containers: readonly Left[]): readonly string[] {
 }
 
 function nameOf({ Labels }: Dockerode.ContainerInfo): string {
-  return Labels[label.container] ?? ''
+  return Labels[dockerLabels.container] ?? ''
 }

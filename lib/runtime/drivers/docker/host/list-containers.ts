@@ -4,7 +4,7 @@ import type Dockerode from 'dockerode'
 import type { EngineContainer } from '../../../../model/tasks/engine-container.js'
 import type { Engine } from '../engine.js'
 import { inspectImage } from '../images/image-requests.js'
-import { label } from '../labels.js'
+import { dockerLabels } from '../labels.js'
 
 /** The running containers, and the newest one of each slot in which none runs. */
 export async function listContainers(
@@ -14,19 +14,19 @@ export async function listContainers(
   signal: AbortSignal,
 ): Promise<readonly EngineContainer[]> {
   const filters = JSON.stringify({
-    label: [`${label.node}=${node}`, `${label.service}=${service}`, label.taskName],
+    label: [`${dockerLabels.node}=${node}`, `${dockerLabels.service}=${service}`, dockerLabels.taskName],
     status: ['running', 'paused', 'exited'],
   })
   // The engine lists the newest first.
   const listed = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query: { all: true, filters }, signal })
-  const own = listed.filter(({ Names, Labels }) => Names.includes(`/${Labels[label.container]}`))
+  const own = listed.filter(({ Names, Labels }) => Names.includes(`/${Labels[dockerLabels.container]}`))
   const sizes = new Map<string, number | undefined>()
   for (const image of new Set(own.map(({ ImageID }) => ImageID)))
     sizes.set(image, (await inspectImage(engine, image, signal))?.Size)
   const all = own.map(({ Id, Labels, State, ImageID, Ports }) => ({
     id: Id,
-    name: Labels[label.container] ?? '',
-    slot: Number(Labels[label.taskName]?.split('.').at(-1)),
+    name: Labels[dockerLabels.container] ?? '',
+    slot: Number(Labels[dockerLabels.taskName]?.split('.').at(-1)),
     isRunning: State !== 'exited',
     imageId: ImageID,
     imageBytes: sizes.get(ImageID) ?? 0,

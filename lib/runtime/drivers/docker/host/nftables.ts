@@ -4,7 +4,7 @@
  */
 import { listenerPorts } from '../../container-names.js'
 
-export interface Suspects {
+export interface SuspectChains {
   /** Each as `FAMILY TABLE CHAIN`. */
   readonly chains: readonly string[]
   /** The text of their tables. While it stays the same, so does the result of a probe. */
@@ -12,7 +12,7 @@ export interface Suspects {
 }
 
 /** @param ruleset The output of `nft list ruleset`. */
-export function findSuspects(ruleset: string, hook: 'input' | 'forward'): Suspects {
+export function findSuspects(ruleset: string, hook: 'input' | 'forward'): SuspectChains {
   // With its nftables back end, the engine adds no rules to the FORWARD chain of iptables.
   const hasOwnRules = hook === 'input' || !/^table ip docker-bridges /m.test(ruleset)
   const found = [...ruleset.matchAll(/^table ((?:ip|inet) [-\w.]+) \{.*?^\}/gms)].flatMap(([rules, table]) =>
@@ -32,7 +32,7 @@ export function findSuspects(ruleset: string, hook: 'input' | 'forward'): Suspec
 const [first, last] = [listenerPorts.from, listenerPorts.from + listenerPorts.count - 1]
 
 /** The commands that admit what skein redirects to its listeners, and nothing else. */
-export function inputRemedy({ chains }: Suspects): string {
+export function inputRemedy({ chains }: SuspectChains): string {
   if (chains.length === 0) return `iptables -I INPUT -m conntrack --ctstate DNAT -j ACCEPT`
   const commands = chains.map((chain) =>
     chain.startsWith('inet firewalld ')
@@ -43,7 +43,7 @@ export function inputRemedy({ chains }: Suspects): string {
 }
 
 /** The commands that let containers reach other hosts. Undefined if no chain is in their way. */
-export function forwardRemedy({ chains }: Suspects): string | undefined {
+export function forwardRemedy({ chains }: SuspectChains): string | undefined {
   const rules = ['iifname docker0', `iifname '"br-*"'`, 'ct state established,related']
   // iptables can no longer read a chain to which nft has added such rules.
   const matches = ['-i docker0', '-i br-+', '-m conntrack --ctstate ESTABLISHED,RELATED']

@@ -13,7 +13,7 @@ import type { Engine } from '../engine.js'
 import { eventsOf } from '../images/image-requests.js'
 
 /** The first step that failed in some container. */
-export type ProbeResult = 'fine' | 'no-answer' | 'no-connection' | 'no-outside'
+export type NetworkProbeResult = 'fine' | 'no-answer' | 'no-connection' | 'no-outside'
 
 export interface ProbeDeps {
   readonly engine: Engine
@@ -26,7 +26,7 @@ export interface ProbeDeps {
 export const outsideName = 'example.com'
 /** Apart from the codes of a Node that fails. */
 const exitCodes = { 'no-answer': 71, 'no-connection': 72, 'no-outside': 73, fine: 70 } as const satisfies Record<
-  ProbeResult,
+  NetworkProbeResult,
   number
 >
 /** The two kinds of bridge have other names, and a firewall may admit only one. */
@@ -54,11 +54,11 @@ ask(own, () => false).then(async (found) => {
 })`
 
 /** Calls must not overlap. @throws {Error} if the containers cannot run */
-export async function probe(
+export async function probeContainerNetwork(
   deps: ProbeDeps,
   { queriesOutside }: { readonly queriesOutside: boolean },
   signal: AbortSignal,
-): Promise<ProbeResult> {
+): Promise<NetworkProbeResult> {
   const { engine, node } = deps
   const image = `skein.invalid/check:${node}`
   const emptyArchive = Readable.from([Buffer.alloc(1_024)])
@@ -73,7 +73,7 @@ export async function probe(
     if (end.status === 'rejected') throw end.reason
     return end.value
   })
-  const known = Object.entries(exitCodes) as [ProbeResult, number][]
+  const known = Object.entries(exitCodes) as [NetworkProbeResult, number][]
   const odd = codes.find((code) => !known.some(([, each]) => each === code))
   if (odd !== undefined) throw new Error(`the peer's Node exited with code ${odd} in a container`)
   return known.find(([, code]) => codes.includes(code))?.[0] ?? 'fine'

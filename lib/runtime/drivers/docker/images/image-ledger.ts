@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { abortable } from '../../../../base/async/abort.js'
 import type { EngineStore } from '../../engine-store.js'
-import { type Engine, ignoring, statusOf } from '../engine.js'
+import { type Engine, ignoreStatuses, statusOf } from '../engine.js'
 import {
   isForeign,
   isMark,
@@ -92,7 +92,7 @@ export class ImageLedger {
     for (const image of await listImages(engine, signal)) {
       const reason = keep.reasonFor(image)
       if (reason === 'id' && marksOf(this.#cluster(), image).length === 0)
-        await tagImage(engine, image.Id, markerTagOf(this.#cluster(), 'held', image.Id), signal).catch(ignoring(404))
+        await tagImage(engine, image.Id, markerTagOf(this.#cluster(), 'held', image.Id), signal).catch(ignoreStatuses(404))
       if (reason === 'id' || reason === 'digest') this.#heldUntilMs.delete(image.Id)
       if (reason !== undefined && namespaces !== undefined)
         for (const name of namesOfRemoved(this.#cluster(), image, namespaces)) await untag(engine, image.Id, name, signal)
@@ -132,5 +132,5 @@ async function hasContainers(engine: Engine, id: string, signal: AbortSignal): P
 /** A build may have moved the name to another image since the images were listed. */
 async function untag(engine: Engine, id: string, name: string, signal: AbortSignal): Promise<void> {
   if ((await inspectImage(engine, name, signal))?.Id === id)
-    await engine.call('DELETE', `/images/${name}`, { signal }).catch(ignoring(404))
+    await engine.call('DELETE', `/images/${name}`, { signal }).catch(ignoreStatuses(404))
 }

@@ -1,6 +1,6 @@
 /** One reference may stand for images of several platforms. */
 import type Dockerode from 'dockerode'
-import { type Engine, ignoring } from '../engine.js'
+import { type Engine, ignoreStatuses } from '../engine.js'
 
 /** The 32-bit architecture that a 64-bit host also runs. */
 const alsoRuns: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' }
@@ -20,13 +20,13 @@ export function fitOf(
 }
 
 /** An image of a registry's index. */
-export interface Variant {
+export interface ImageVariant {
   readonly digest: string
   readonly platform?: { readonly os: string; readonly architecture: string; readonly variant?: string }
 }
 
 /** Pure. */
-export function variantFor(variants: readonly Variant[], wanted: string): Variant | undefined {
+export function variantFor(variants: readonly ImageVariant[], wanted: string): ImageVariant | undefined {
   const fitting = variants.filter(
     ({ platform }) => platform && fitOf({ Os: platform.os, Architecture: platform.architecture }, wanted) === 'exact',
   )
@@ -44,7 +44,7 @@ export async function variantConfig(
   platform: string,
 ): Promise<Dockerode.ImageInspectInfo['Config'] | undefined> {
   const request = { query: { platform }, body: { Image: name, Cmd: ['true'], HostConfig: { NetworkMode: 'none' } } }
-  const created = await engine.call<{ Id: string }>('POST', '/containers/create', request).catch(ignoring(400, 404, 500))
+  const created = await engine.call<{ Id: string }>('POST', '/containers/create', request).catch(ignoreStatuses(400, 404, 500))
   if (created === undefined) return undefined
   try {
     return (await engine.read<Pick<Dockerode.ImageInspectInfo, 'Config'>>(`/containers/${created.Id}/json`)).Config

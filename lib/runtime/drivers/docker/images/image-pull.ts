@@ -41,7 +41,7 @@ export class PullProgress {
   }
 }
 
-export async function pull(
+export async function pullImage(
   engine: Engine,
   host: Pick<EngineStoreHost, 'credentials' | 'progress'>,
   image: string,

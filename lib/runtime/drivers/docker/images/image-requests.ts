@@ -6,7 +6,7 @@ import type Dockerode from 'dockerode'
 import { messageOf } from '../../../../base/errors.js'
 import { withoutSecrets } from '../../../../base/text/provider-message.js'
 import { type Credentials, dockerHub, tokenUser } from '../../../../model/data/image.js'
-import { type Engine, type EngineRequest, type EngineSetup, ignoring } from '../engine.js'
+import { type Engine, type EngineRequest, type EngineSetup, ignoreStatuses } from '../engine.js'
 import { pushingMarkerTag } from './image-marks.js'
 
 /** One line of the engine's response to a pull, push or build. */
@@ -52,7 +52,7 @@ export async function inspectImage(
   image: string,
   signal: AbortSignal,
 ): Promise<Dockerode.ImageInspectInfo | undefined> {
-  const found = await engine.read<Dockerode.ImageInspectInfo>(`/images/${image}/json`, { signal }).catch(ignoring(404))
+  const found = await engine.read<Dockerode.ImageInspectInfo>(`/images/${image}/json`, { signal }).catch(ignoreStatuses(404))
   return found?.RepoTags?.includes(pushingMarkerTag(image)) ? undefined : found
 }
 

@@ -12,7 +12,7 @@ import type { EngineCalls, EngineStore, EngineStoreHost } from '../../engine-sto
 import { Builds } from '../build/builds.js'
 import { BuildCache } from '../build/cache.js'
 import type { DockerData } from '../data/docker-data.js'
-import type { Holders } from '../data/holders.js'
+import type { HolderContainers } from '../data/holders.js'
 import type { EngineDisk } from '../disk/engine-disk.js'
 import type { Engine } from '../engine.js'
 import { listContainers } from '../host/list-containers.js'
@@ -28,7 +28,7 @@ import { loadImage } from './image-load.js'
 import { accessOf, checkLogin, findImage, isInsecure, queryRegistry } from './image-lookup.js'
 import { markerTagOf, variantName } from './image-marks.js'
 import { fitOf, variantConfig, variantFor } from './image-platform.js'
-import { pull } from './image-pull.js'
+import { pullImage } from './image-pull.js'
 import { failureOf, hasContainerdStore, inspectImage, tagImage } from './image-requests.js'
 import { lendImage, pinForTenant } from './tenant-images.js'
 
@@ -45,7 +45,7 @@ export interface StoreDriver {
   readonly disk: Pick<EngineDisk, 'calls' | 'inspector' | 'retired'>
   readonly data: Pick<TaskData, 'find'>
   readonly retained: Pick<RetainedContainers, 'freeVolume'>
-  readonly holders: Pick<Holders, 'hold'>
+  readonly holders: Pick<HolderContainers, 'hold'>
   checkHost(): Promise<readonly HostProblem[]>
   surveyNetworks(signal: AbortSignal): Promise<EngineCalls['surveyNetworks'][1]>
   transfers(): Promise<DockerData>
@@ -333,7 +333,7 @@ export class DockerStore implements EngineStore {
         credentials: () => this.#host.credentials(ofTask, abandoned.signal, namespace),
         progress: (_image: string, message: string) => this.#host.progress(ofTask, message, namespace),
       }
-      const work = () => pull(engine, host, image, platform, abandoned.signal)
+      const work = () => pullImage(engine, host, image, platform, abandoned.signal)
       shared = { abandoned, waiting: 0, done: this.#ledger.bring(engine, image, untilCreatedMs, abandoned.signal, work) }
       shared.done.catch(() => undefined) // the waiting tasks get the error, if any are left
       this.#pulls.set(key, shared)

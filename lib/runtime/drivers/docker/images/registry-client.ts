@@ -19,7 +19,7 @@ import {
   registryErrorMessage,
 } from '../../../../model/data/image.js'
 import type { RegistryAnswer } from '../../engine-store.js'
-import type { Variant } from './image-platform.js'
+import type { ImageVariant } from './image-platform.js'
 
 export interface RegistryAccess {
   readonly credentials: Credentials | undefined
@@ -95,11 +95,11 @@ export async function hashManifest(reference: ImageReference, access: RegistryAc
 }
 
 /** Empty for an image of one platform, and if the registry does not deliver. Never rejects. */
-export async function listVariants(reference: ImageReference, access: RegistryAccess): Promise<readonly Variant[]> {
+export async function listVariants(reference: ImageReference, access: RegistryAccess): Promise<readonly ImageVariant[]> {
   try {
     const { body } = await request('GET', reference.registry, manifestPath(reference), access)
     if (`sha256:${createHash('sha256').update(body).digest('hex')}` !== reference.digest) return []
-    return ((JSON.parse(body.toString()) as { manifests?: Variant[] }).manifests ?? []).filter(({ digest }) =>
+    return ((JSON.parse(body.toString()) as { manifests?: ImageVariant[] }).manifests ?? []).filter(({ digest }) =>
       digestForm.test(digest),
     )
   } catch {

@@ -6,12 +6,12 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import type Dockerode from 'dockerode'
 import { defaultNetwork } from '../../../../model/traffic/network.js'
-import { overlaps, parseSubnet } from '../../../../model/traffic/subnet.js'
+import { parseSubnet, subnetsOverlap } from '../../../../model/traffic/subnet.js'
 import type { NetworkBridge } from '../../container-names.js'
 import type { Assigned } from '../../driver.js'
-import type { Attachment } from '../create-body.js'
-import { type Engine, ignoring } from '../engine.js'
-import { label } from '../labels.js'
+import type { NetworkAttachment } from '../create-body.js'
+import { type Engine, ignoreStatuses } from '../engine.js'
+import { dockerLabels } from '../labels.js'
 import { subnetSize } from './subnets.js'
 
 export const defaultBridgeName = 'bridge'
@@ -31,7 +31,7 @@ export class DefaultBridge {
   }
 
   /** Undefined if the task needs a bridge of this node's own. */
-  async attachmentOf({ spec: { networks, container } }: Assigned): Promise<Attachment | undefined> {
+  async attachmentOf({ spec: { networks, container } }: Assigned): Promise<NetworkAttachment | undefined> {
     if (networks.length !== 1 || networks[0]?.id !== defaultNetwork.id) return undefined
     if (container?.networkMode !== undefined || container?.dns !== undefined) return undefined
     this.#claimed ??= this.#claim()
@@ -50,7 +50,9 @@ export class DefaultBridge {
   }
 
   async #claim(): Promise<NetworkBridge | undefined> {
-    const found = await this.#engine.read<Dockerode.NetworkInspectInfo>(`/networks/${defaultBridgeName}`).catch(ignoring(404))
+    const found = await this.#engine
+      .read<Dockerode.NetworkInspectInfo>(`/networks/${defaultBridgeName}`)
+      .catch(ignoreStatuses(404))
     const bridge = found && usableBridge(found)
     if (bridge === undefined || (await this.#isUsedByOtherNode())) return undefined
     if (!this.#lock.listening) await once(this.#lock.listen(`\0skein-${device}`), 'listening').catch(() => {}) // the lock is taken
@@ -59,9 +61,9 @@ export class DefaultBridge {
 
   /** A peer that is away holds no lock, but its containers need the bridge's names when that peer returns. */
   async #isUsedByOtherNode(): Promise<boolean> {
-    const filters = JSON.stringify({ network: [defaultBridgeName], label: [label.node] })
+    const filters = JSON.stringify({ network: [defaultBridgeName], label: [dockerLabels.node] })
     const listed = await this.#engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query: { filters } })
-    return listed.length > 0 && listed.every(({ Labels }) => Labels[label.node] !== this.#node)
+    return listed.length > 0 && listed.every(({ Labels }) => Labels[dockerLabels.node] !== this.#node)
   }
 }
 
@@ -80,5 +82,5 @@ export function usableBridge({
   if (fullSubnet === undefined || fullSubnet.size < 2 * subnetSize || IPRange) return undefined
   const subnet = { first: fullSubnet.first + fullSubnet.size - subnetSize, size: subnetSize }
   const gateway = parseSubnet(`${Gateway}/32`)
-  return gateway && overlaps(gateway, subnet) ? undefined : { network: defaultNetwork.id, device, subnet, isShared: true }
+  return gateway && subnetsOverlap(gateway, subnet) ? undefined : { network: defaultNetwork.id, device, subnet, isShared: true }
 }

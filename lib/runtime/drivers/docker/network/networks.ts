@@ -7,19 +7,19 @@ import { blockSizeOf } from '../../../../model/routed/allocate.js'
 import { bridgeNameOption, mtuOf, mtuOption, routedBridgeOf } from '../../../../model/routed/network.js'
 import { type Scoped, scopeOf } from '../../../../model/tenants/scope.js'
 import { type NetworkRef, separatesContainers } from '../../../../model/traffic/network.js'
-import { freeSubnet, overlaps, parseSubnet, type Subnet, subnetOf } from '../../../../model/traffic/subnet.js'
+import { freeSubnet, parseSubnet, type Subnet, subnetOf, subnetsOverlap } from '../../../../model/traffic/subnet.js'
 import { dnsAddressOf } from '../../container-names.js'
 import type { ContainerRoutes, PreparedRoutes } from '../../container-routes.js'
-import { type Attachment, aliasesOf, type NetworkUser } from '../create-body.js'
-import { type Engine, ignoring, statusOf } from '../engine.js'
+import { aliasesOf, type NetworkAttachment, type NetworkUser } from '../create-body.js'
+import { type Engine, ignoreStatuses, statusOf } from '../engine.js'
 import type { EngineInfo } from '../engine-watch.js'
-import { label, namespaceLabels, ofNode } from '../labels.js'
+import { dockerLabels, namespaceLabels, ofNode } from '../labels.js'
 import type { RetainedNetwork } from '../reuse/records.js'
 import { addressPlan, subnetSize } from './subnets.js'
 import { surveyNetworks, usedRanges } from './survey-networks.js'
 
 type Listed = Dockerode.NetworkInspectInfo
-type Bridge = Pick<Attachment, 'id' | 'name' | 'bridge'>
+type Bridge = Pick<NetworkAttachment, 'id' | 'name' | 'bridge'>
 
 /** The engine keeps these names for itself, and allows no aliases on such networks. */
 const reservedNames = ['default', 'bridge', 'host', 'none', 'container']
@@ -27,7 +27,7 @@ const reservedNames = ['default', 'bridge', 'host', 'none', 'container']
 const createTriesMax = 8
 const addressPollMs = 250
 
-export class Networks {
+export class BridgeNetworks {
   readonly #engine: Engine
   readonly #node: string
   readonly #pools: readonly Subnet[]
@@ -86,9 +86,9 @@ export class Networks {
   }
 
   /** Creates the task's networks where they are missing. Call `leave` afterwards, also after a failure. */
-  async join(task: NetworkUser): Promise<readonly Attachment[]> {
+  async join(task: NetworkUser): Promise<readonly NetworkAttachment[]> {
     this.#hold(task)
-    const attachments: Attachment[] = []
+    const attachments: NetworkAttachment[] = []
     for (const network of networksOf(task)) {
       const bridge = await this.#serially(() => this.#ensure(withRoutedSettings(this.#node, network), task.spec)).catch(
         (cause: unknown) => {
@@ -119,12 +119,12 @@ export class Networks {
     return this.#serially(async () => {
       const failures: unknown[] = []
       for (const { Id, Labels } of await this.#engine.read<Listed[]>('/networks', { query: { filters: ofNode(this.#node) } })) {
-        const network = Labels?.[label.network] ?? ''
+        const network = Labels?.[dockerLabels.network] ?? ''
         if (this.#users.has(network) || this.#retained().has(network)) continue
         this.#bridges.delete(network)
         await this.#engine
           .call('DELETE', `/networks/${Id}`)
-          .catch(ignoring(404))
+          .catch(ignoreStatuses(404))
           .catch((error: unknown) => failures.push(error))
       }
       if (failures.length > 0) throw failures[0]
@@ -153,7 +153,9 @@ export class Networks {
       if (found !== undefined) return { id: found.Id, name: found.Name }
       throw new Error(`the engine has no network ${existing}; run \`docker network create ${existing}\` on this node`)
     }
-    const own = listed.find(({ Labels }) => Labels?.[label.node] === this.#node && Labels[label.network] === network.id)
+    const own = listed.find(
+      ({ Labels }) => Labels?.[dockerLabels.node] === this.#node && Labels[dockerLabels.network] === network.id,
+    )
     const bridge =
       own === undefined
         ? await this.#create(network, owner, await this.#withoutStale(network, listed))
@@ -164,8 +166,8 @@ export class Networks {
 
   /** Removes the bridge that a former node of this host has left on a routed network's subnet. The engine refuses if it is in use. */
   async #withoutStale({ id, routed }: NetworkRef, listed: readonly Listed[]): Promise<readonly Listed[]> {
-    const stale = routed && listed.find(({ Labels }) => Labels?.[label.network] === id)
-    if (stale !== undefined) await this.#engine.call('DELETE', `/networks/${stale.Id}`).catch(ignoring(404))
+    const stale = routed && listed.find(({ Labels }) => Labels?.[dockerLabels.network] === id)
+    if (stale !== undefined) await this.#engine.call('DELETE', `/networks/${stale.Id}`).catch(ignoreStatuses(404))
     return listed.filter((each) => each !== stale)
   }
 
@@ -184,7 +186,7 @@ export class Networks {
       // Older engines allow duplicate names in a race. Two peers also pick the same subnet then, and the loser takes a suffix.
       const isFree = tries === 1 && !listed.some(({ Name }) => Name === firstName)
       const Name = isFree ? firstName : `${plainName}-${this.#node.slice(0, 6)}${id.slice(0, 6)}`
-      const isFormerFree = former !== undefined && !taken.some((each) => overlaps(each, former))
+      const isFormerFree = former !== undefined && !taken.some((each) => subnetsOverlap(each, former))
       const subnet = fixed ?? (isFormerFree ? former : freeSubnet(this.#pools, [...taken, ...reserved], name, subnetSize))
       if (subnet === undefined) throw new Error('no subnet is free; give the peer more addresses with --address-pool')
       const body = {
@@ -195,9 +197,9 @@ export class Networks {
         Options: settings.driverOptions,
         IPAM: { Driver: 'default', Config: [addressPlan(subnet, routed && blockSizeOf(subnet))] },
         Labels: {
-          [label.node]: this.#node,
-          [label.network]: id,
-          [label.dns]: dnsAddressOf({ subnet }),
+          [dockerLabels.node]: this.#node,
+          [dockerLabels.network]: id,
+          [dockerLabels.dns]: dnsAddressOf({ subnet }),
           ...namespaceLabels(owner),
         },
       }

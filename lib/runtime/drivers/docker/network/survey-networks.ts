@@ -8,7 +8,7 @@ import { formatSubnet, parseSubnet } from '../../../../model/traffic/subnet.js'
 import type { EngineCalls } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
 import { type EngineInfo, engineTimeoutMs, hiddenBridgesReason } from '../engine-watch.js'
-import { label } from '../labels.js'
+import { dockerLabels } from '../labels.js'
 import { hostDns } from './host-dns.js'
 import { routedSubnets } from './subnets.js'
 
@@ -19,7 +19,7 @@ export async function usedRanges(listed: readonly Listed[], isOwn = (_network: L
   const routes = await readFile('/proc/net/route', 'utf8').catch(() => '') // only Linux has the file
   return [
     ...listed.flatMap((each) => {
-      const network = isOwn(each) && each.Labels?.[label.network]
+      const network = isOwn(each) && each.Labels?.[dockerLabels.network]
       const ranges = (each.IPAM?.Config ?? []).flatMap(({ Subnet }) => rangeOf(Subnet, `the Docker network ${each.Name}`))
       return network ? ranges.map((range) => ({ ...range, network })) : ranges
     }),
@@ -46,9 +46,9 @@ export async function surveyNetworks(
   const endpointsOf = ({ NetworkSettings }: Dockerode.ContainerInfo) => Object.values(NetworkSettings?.Networks ?? {})
   const inUse = new Set(containers.flatMap(endpointsOf).map(({ NetworkID }) => NetworkID))
   // A host that joins again as a new node, for example after a restore, may still have the old node's empty bridge.
-  const isOwn = ({ Id, Labels }: Listed): boolean => Labels?.[label.node] === node || !inUse.has(Id)
+  const isOwn = ({ Id, Labels }: Listed): boolean => Labels?.[dockerLabels.node] === node || !inUse.has(Id)
   const routed = new Set(listed.filter(({ Options }) => isRoutedBridge(Options?.[bridgeNameOption] ?? '')).map(({ Id }) => Id))
-  const own = containers.filter(({ Labels }) => Labels?.[label.node] === node).flatMap(endpointsOf)
+  const own = containers.filter(({ Labels }) => Labels?.[dockerLabels.node] === node).flatMap(endpointsOf)
   const obstacle = hiddenBridgesReason(info) ?? firewallBlocker(info)
   return {
     ranges: [

@@ -2,10 +2,10 @@
 
 import { type Deferred, deferred } from '../../../../base/async/deferred.js'
 import { type SetAsideContainer, setAsideReportedMax } from '../../../../model/nodes/set-aside.js'
-import type { Retention, RetentionUpdate } from '../../../../model/stacks/container-reuse.js'
+import type { ContainerRetention, RetentionUpdate } from '../../../../model/stacks/container-reuse.js'
 import type { Assigned } from '../../driver.js'
 import type { ContainerRecord, RetainedNetwork } from './records.js'
-import { decideRemoval, keyedTaskOf, serves } from './rules.js'
+import { canReuseContainer, decideRemoval, keyedTaskOf } from './rules.js'
 
 type TaskRef = Pick<Assigned, 'id' | 'service' | 'isHeld'>
 
@@ -15,7 +15,7 @@ export class ContainerLedger {
   readonly #records = new Map<string, ContainerRecord>()
   /** By name, the containers that a task has now. Each resolves at its release. */
   readonly #claims = new Map<string, Deferred<void>>()
-  readonly #retentions = new Map<string, Retention>()
+  readonly #retentions = new Map<string, ContainerRetention>()
   #hasList = false
 
   constructor(node: string) {
@@ -61,7 +61,7 @@ export class ContainerLedger {
     return this.all.find((record) => record.task === task && this.#claims.has(record.name))
   }
 
-  retentionOf(service: string): Retention | undefined {
+  retentionOf(service: string): ContainerRetention | undefined {
     return this.#retentions.get(service)
   }
 
@@ -77,7 +77,7 @@ export class ContainerLedger {
     if (key === undefined) return undefined
     const keepsRunning = (record: ContainerRecord): boolean =>
       this.#claims.has(record.name) && keyedTaskOf(this.retentionOf(task.service), record.task)?.isMeantToRun === true
-    const matches = this.all.filter((record) => serves(record, { service: task.service, ...key }))
+    const matches = this.all.filter((record) => canReuseContainer(record, { service: task.service, ...key }))
     return !task.isHeld && matches.some(keepsRunning) ? undefined : matches[0]
   }
 
@@ -108,13 +108,13 @@ export class ContainerLedger {
     if (record.isDiscarded) return true
     if (record.key === undefined) return this.#hasList
     const isSuccessor = (other: ContainerRecord): boolean =>
-      other.name !== record.name && this.#claims.has(other.name) && serves(other, record)
+      other.name !== record.name && this.#claims.has(other.name) && canReuseContainer(other, record)
     return record.setAside === undefined && this.all.some(isSuccessor)
   }
 
   /** By the id of a cluster network. */
   networks(): ReadonlyMap<string, RetainedNetwork> {
-    const wanted = this.all.filter((record) => serves(record, record))
+    const wanted = this.all.filter((record) => canReuseContainer(record, record))
     return new Map(wanted.flatMap(({ networks = {} }) => Object.entries(networks)))
   }
 

@@ -6,15 +6,24 @@ import { abortable } from '../../../../base/async/abort.js'
 import type { RetentionUpdate } from '../../../../model/stacks/container-reuse.js'
 import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import type { Assigned, DriverHost } from '../../driver.js'
-import { type Attachment, type ContainerSetting, containerName } from '../create-body.js'
+import { type ContainerSetup, containerName, type NetworkAttachment } from '../create-body.js'
 import { ownContainer, ownContainers } from '../create-container.js'
-import { type Engine, ignoring } from '../engine.js'
-import { label, volumeLabel } from '../labels.js'
+import { type Engine, ignoreStatuses } from '../engine.js'
+import { dockerLabels, volumeLabel } from '../labels.js'
 import { readVolumes, removeContainer } from '../volume-mounts.js'
 import { ContainerLedger } from './ledger.js'
 import { type ContainerRecord, RecordFile } from './records.js'
-import { type Ending, historyAfter, isFailedRun, mayGetKey, noRuns, type Run, recreateAdvice, startOf } from './rules.js'
-import { ensureStopped, type Inspected, logEndOf, runOf } from './stopped-container.js'
+import {
+  type ContainerEndReason,
+  type ContainerRun,
+  historyAfter,
+  isFailedRun,
+  mayGetKey,
+  noRuns,
+  recreateAdvice,
+  startOf,
+} from './rules.js'
+import { ensureStopped, type InspectedContainer, logEndOf, runOf } from './stopped-container.js'
 
 interface RetainedParts extends Pick<DriverHost, 'node' | 'dir' | 'statusChanged'> {
   readonly engine: Engine
@@ -63,7 +72,7 @@ export class RetainedContainers {
   }
 
   /** The container that the task has started under the last peer. */
-  async findStarted(task: Assigned): Promise<Inspected | undefined> {
+  async findStarted(task: Assigned): Promise<InspectedContainer | undefined> {
     const name = this.sourceOf(task)?.id
     const found = name === undefined ? undefined : await ownContainer(this.#parts.engine, this.#parts.node, name)
     const isUnstarted = found?.State.Status === 'created' || found?.State.StartedAt === this.ledger.get(name)?.previous?.startedAt
@@ -71,7 +80,7 @@ export class RetainedContainers {
   }
 
   /** Gives a recovered task its container. */
-  adopt(task: Assigned, networks: readonly Attachment[]): void {
+  adopt(task: Assigned, networks: readonly NetworkAttachment[]): void {
     const record = this.ledger.get(this.sourceOf(task)?.id)
     if (record === undefined) return
     this.ledger.put({ networks: networksOf(networks), ...record })
@@ -88,7 +97,7 @@ export class RetainedContainers {
    * Waits until the slot's container is free and stopped, and records it as the task's. Resolves with undefined if the task needs a
    * new container. Call `release` afterwards, also after a failure.
    */
-  async claim(task: Assigned, setting: ContainerSetting, signal: AbortSignal): Promise<Inspected | undefined> {
+  async claim(task: Assigned, setting: ContainerSetup, signal: AbortSignal): Promise<InspectedContainer | undefined> {
     const { ledger } = this
     if (this.#needsRebuild && ledger.keyOf(task)) await this.listOthers()
     for (;;) {
@@ -102,7 +111,7 @@ export class RetainedContainers {
   }
 
   /** Records the task's container durably. Call it just before each start. */
-  async beforeStart(task: Assigned, networks: readonly Attachment[]): Promise<void> {
+  async beforeStart(task: Assigned, networks: readonly NetworkAttachment[]): Promise<void> {
     const [claimed, key] = [this.ledger.claimedBy(task.id), this.ledger.keyOf(task)]
     if (this.#file === undefined || !(claimed ?? key ?? mayGetKey(task))) return
     const record = claimed ?? { ...newRecord(task), ...key }
@@ -112,14 +121,14 @@ export class RetainedContainers {
   }
 
   /** What the error of a failed run adds, if the container's own files may be the cause. */
-  adviceOn(task: string, run: Run): string | undefined {
+  adviceOn(task: string, run: ContainerRun): string | undefined {
     const { previous, history = noRuns } = this.ledger.claimedBy(task) ?? {}
     const isSuspect = previous !== undefined && (history.hasWorked || run.ending === 'refused')
     return isSuspect && isFailedRun(history, run) ? recreateAdvice : undefined
   }
 
   /** Ends the task's claim. The container stays unless it is unwanted. @param ending Undefined if the engine is away. */
-  async release(task: string, ending: Ending | undefined): Promise<void> {
+  async release(task: string, ending: ContainerEndReason | undefined): Promise<void> {
     const { ledger } = this
     const record = ledger.claimedBy(task)
     if (record === undefined) return
@@ -156,7 +165,7 @@ export class RetainedContainers {
     if (this.ledger.all.length === 0) return
     const query = { all: true, filters: JSON.stringify({ volume: [volume] }) }
     const users = await this.#parts.engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })
-    const names = users.flatMap(({ Names, Labels }) => (label.holds in Labels ? [] : (Names[0]?.slice(1) ?? '')))
+    const names = users.flatMap(({ Names, Labels }) => (dockerLabels.holds in Labels ? [] : (Names[0]?.slice(1) ?? '')))
     const isIdle = (name: string): boolean => {
       const record = this.ledger.get(name)
       // A container that is set aside waits for the operator, who has been told that its files are kept.
@@ -175,7 +184,7 @@ export class RetainedContainers {
     await this.open()
     const listed = await ownContainers(this.#parts.engine, this.#parts.node)
     this.#rebuild(listed)
-    return listed.filter(({ Labels }) => this.ledger.get(Labels[label.container]) === undefined)
+    return listed.filter(({ Labels }) => this.ledger.get(Labels[dockerLabels.container]) === undefined)
   }
 
   /** Stops the containers that no task has, and removes the unwanted ones. */
@@ -185,7 +194,7 @@ export class RetainedContainers {
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
   }
 
-  async #take(record: ContainerRecord, task: Assigned, { mounts }: ContainerSetting): Promise<Inspected | undefined> {
+  async #take(record: ContainerRecord, task: Assigned, { mounts }: ContainerSetup): Promise<InspectedContainer | undefined> {
     const [{ ledger }, { engine, copyLog }, { name, service, slot }] = [this, this.#parts, record]
     const found = await ensureStopped(engine, name)
     await copyLog(record.task)
@@ -223,9 +232,14 @@ export class RetainedContainers {
 
   #rebuild(listed: readonly Dockerode.ContainerInfo[]): void {
     for (const { Labels, State } of this.#needsRebuild ? listed : []) {
-      const { [label.container]: name = '', [label.service]: service = '', [label.task]: task = '', [label.key]: key } = Labels
+      const {
+        [dockerLabels.container]: name = '',
+        [dockerLabels.service]: service = '',
+        [dockerLabels.task]: task = '',
+        [dockerLabels.key]: key,
+      } = Labels
       if (key === undefined || State === 'created' || this.ledger.get(name) !== undefined) continue
-      const slot = Number(Labels[label.slot])
+      const slot = Number(Labels[dockerLabels.slot])
       // `open` has assumed that the slot's last task had a container of its own.
       for (const each of this.ledger.all)
         if (each.service === service && !listed.some(({ Names }) => Names.includes(`/${each.name}`)))
@@ -244,7 +258,7 @@ export class RetainedContainers {
   /** In a container of an early release, a slot's data may be in an anonymous volume, which must stay. */
   async #removeFromEngine(name: string): Promise<void> {
     const { engine } = this.#parts
-    const found = await engine.read<Inspected>(`/containers/${name}/json`).catch(ignoring(404))
+    const found = await engine.read<InspectedContainer>(`/containers/${name}/json`).catch(ignoreStatuses(404))
     if (found === undefined) return
     const adopted = (await readVolumes(engine, [volumeLabel.standsFor])).map(({ Labels }) => Labels[volumeLabel.standsFor])
     await removeContainer(engine, found.Id, { withVolumes: !found.Mounts.some(({ Name }) => adopted.includes(Name)) })
@@ -270,7 +284,7 @@ function newRecord(task: Assigned): ContainerRecord {
   return { name: containerName(task), service, slot: Number(slot), task: id, ...(genericIds && { genericIds }) }
 }
 
-function networksOf(attachments: readonly Attachment[]): NonNullable<ContainerRecord['networks']> {
+function networksOf(attachments: readonly NetworkAttachment[]): NonNullable<ContainerRecord['networks']> {
   return Object.fromEntries(
     attachments.flatMap(({ name, bridge }) =>
       bridge && !bridge.isShared ? [[bridge.network, { name, subnet: formatSubnet(bridge.subnet) }]] : [],

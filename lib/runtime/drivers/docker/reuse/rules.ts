@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { SetAsideContainer } from '../../../../model/nodes/set-aside.js'
-import type { KeyedTask, Retention } from '../../../../model/stacks/container-reuse.js'
+import type { ContainerRetention, KeyedTask } from '../../../../model/stacks/container-reuse.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { parseTaskId, settledMs } from '../../../../model/tasks/task.js'
 import type { Assigned } from '../../driver.js'
@@ -12,8 +12,8 @@ export const recreateAdvice =
   'its container was started again with its files; `skein compose up -d --force-recreate` replaces it, and erases all files outside volumes'
 
 /** What the leader has said about a container's service. */
-export interface Listing {
-  readonly retention: Retention | undefined
+export interface RetentionListing {
+  readonly retention: ContainerRetention | undefined
   /** The leader has removed the service. */
   readonly isDropped: boolean
   /** This is a session's first list. A manager that was restored from an older state may never have known the container. */
@@ -21,7 +21,7 @@ export interface Listing {
 }
 
 /** A container is removed only on evidence that the leader has removed it. */
-export function decideRemoval(record: ContainerRecord, listing: Listing, node: string): 'keep' | 'remove' | 'unknown' {
+export function decideRemoval(record: ContainerRecord, listing: RetentionListing, node: string): 'keep' | 'remove' | 'unknown' {
   const { retention, isDropped, isFirst } = listing
   if (isDropped) return 'remove'
   if (record.setAside !== undefined || record.key === undefined) return 'keep'
@@ -35,7 +35,7 @@ export function decideRemoval(record: ContainerRecord, listing: Listing, node: s
   return hasMoved && !keyedTaskOf(retention, record.task)?.isMeantToRun ? 'remove' : 'keep'
 }
 
-export function keyedTaskOf(retention: Retention | undefined, task: string): (KeyedTask & { slot: number }) | undefined {
+export function keyedTaskOf(retention: ContainerRetention | undefined, task: string): (KeyedTask & { slot: number }) | undefined {
   for (const { slot, tasks } of retention?.slots ?? []) {
     const found = tasks.find(({ id }) => id === task)
     if (found !== undefined) return { ...found, slot }
@@ -44,7 +44,7 @@ export function keyedTaskOf(retention: Retention | undefined, task: string): (Ke
 }
 
 /** Whether a task with this service, slot and key may have the container. */
-export function serves(
+export function canReuseContainer(
   record: ContainerRecord,
   { service, slot, key }: Pick<ContainerRecord, 'service' | 'slot' | 'key'>,
 ): boolean {
@@ -59,10 +59,10 @@ export function mayGetKey({ spec: { health, container, selfFenceAfterMs, attach 
 }
 
 /** `stopped`: by skein, or with its engine. `refused`: the start failed. `cancelled`: the start was not attempted. */
-export type Ending = 'exited' | 'stopped' | 'evicted' | 'refused' | 'cancelled'
+export type ContainerEndReason = 'exited' | 'stopped' | 'evicted' | 'refused' | 'cancelled'
 
-export interface Run {
-  readonly ending: Ending
+export interface ContainerRun {
+  readonly ending: ContainerEndReason
   readonly exitCode: number
   readonly lastedMs: number
 }
@@ -72,13 +72,13 @@ export const noRuns: RunHistory = { failures: 0, hasWorked: false, hasCrashed: f
 /** SIGKILL and SIGTERM come from outside, and say nothing about the container's files. */
 const killedCodes = [137, 143]
 
-export function historyAfter(history: RunHistory, run: Run): RunHistory {
+export function historyAfter(history: RunHistory, run: ContainerRun): RunHistory {
   if (run.ending === 'cancelled') return history
   if (isFailedRun(history, run)) return { ...history, failures: history.failures + 1 }
   return { failures: 0, hasWorked: true, hasCrashed: run.exitCode !== 0 }
 }
 
-export function isFailedRun({ hasCrashed }: RunHistory, { ending, exitCode, lastedMs }: Run): boolean {
+export function isFailedRun({ hasCrashed }: RunHistory, { ending, exitCode, lastedMs }: ContainerRun): boolean {
   if (ending !== 'exited') return ending === 'refused'
   // Apache exits with 0 when it finds its PID file.
   return lastedMs < settledMs && !killedCodes.includes(exitCode) && (exitCode !== 0 || hasCrashed)

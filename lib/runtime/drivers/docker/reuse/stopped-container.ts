@@ -1,38 +1,41 @@
 /** The engine calls for a container between two of its runs. */
 
 import type Dockerode from 'dockerode'
-import { type Attachment, type ContainerSetting, endpointOf } from '../create-body.js'
+import { type ContainerSetup, endpointOf, type NetworkAttachment } from '../create-body.js'
 import { emptyImage } from '../data/empty-image.js'
-import { type Engine, ignoring } from '../engine.js'
+import { type Engine, ignoreStatuses } from '../engine.js'
 import { engineTimeoutMs } from '../engine-watch.js'
-import { label } from '../labels.js'
+import { dockerLabels } from '../labels.js'
 import { defaultBridgeName } from '../network/default-bridge.js'
-import { frames, stampedLines, terminalFrames } from '../output.js'
-import type { Ending, Run } from './rules.js'
+import { outputFrames, stampedLines, terminalFrames } from '../output.js'
+import type { ContainerEndReason, ContainerRun } from './rules.js'
 
-export type Inspected = Dockerode.ContainerInspectInfo
+export type InspectedContainer = Dockerode.ContainerInspectInfo
 
 /** Stops the container if it runs, with the signal and grace period that the engine has stored. Undefined if it is gone. */
-export async function ensureStopped(engine: Engine, name: string): Promise<Inspected | undefined> {
-  const inspect = () => engine.read<Inspected>(`/containers/${name}/json`).catch(ignoring(404))
+export async function ensureStopped(engine: Engine, name: string): Promise<InspectedContainer | undefined> {
+  const inspect = () => engine.read<InspectedContainer>(`/containers/${name}/json`).catch(ignoreStatuses(404))
   const found = await inspect()
   if (found === undefined || found.State.Status === 'removing' || found.State.Dead) return undefined
   if (!found.State.Running) return found
-  await engine.call('POST', `/containers/${name}/stop`, { timeoutMs: Number.POSITIVE_INFINITY }).catch(ignoring(304, 404))
+  await engine.call('POST', `/containers/${name}/stop`, { timeoutMs: Number.POSITIVE_INFINITY }).catch(ignoreStatuses(304, 404))
   return await inspect()
 }
 
-export function runOf(ending: Ending, { State: { ExitCode, StartedAt, FinishedAt } }: Inspected): Run {
+export function runOf(
+  ending: ContainerEndReason,
+  { State: { ExitCode, StartedAt, FinishedAt } }: InspectedContainer,
+): ContainerRun {
   return { ending, exitCode: ExitCode, lastedMs: Date.parse(FinishedAt) - Date.parse(StartedAt) }
 }
 
 /** The engine may stamp a run's last lines after its `FinishedAt`. */
-export async function logEndOf(engine: Engine, { Id, State, Config }: Inspected): Promise<number> {
+export async function logEndOf(engine: Engine, { Id, State, Config }: InspectedContainer): Promise<number> {
   let endMs = Math.max(0, Date.parse(State.FinishedAt) || 0)
   try {
     const query = { tail: 1, stdout: true, stderr: true, timestamps: true }
     const log = await engine.stream('GET', `/containers/${Id}/logs`, { query, signal: AbortSignal.timeout(engineTimeoutMs) })
-    for await (const { at, lines } of stampedLines(Config.Tty ? terminalFrames(log) : frames(log)))
+    for await (const { at, lines } of stampedLines(Config.Tty ? terminalFrames(log) : outputFrames(log)))
       if (lines.length > 0) endMs = Math.max(endMs, at.getTime())
   } catch {
     // Some logging drivers cannot be read.
@@ -41,10 +44,10 @@ export async function logEndOf(engine: Engine, { Id, State, Config }: Inspected)
 }
 
 /** A prune removes the networks of stopped containers. The new network has another id, which the container does not know. */
-export async function reconnect(
+export async function reconnectNetworks(
   engine: Engine,
-  { Id, NetworkSettings }: Inspected,
-  networks: readonly Attachment[],
+  { Id, NetworkSettings }: InspectedContainer,
+  networks: readonly NetworkAttachment[],
 ): Promise<void> {
   for (const network of networks) {
     const joined = NetworkSettings.Networks[network.name]
@@ -63,8 +66,8 @@ export async function reconnect(
  */
 export async function createFolders(
   engine: Engine,
-  { HostConfig }: Inspected,
-  { node, binds = [] }: ContainerSetting,
+  { HostConfig }: InspectedContainer,
+  { node, binds = [] }: ContainerSetup,
   task: string,
   signal: AbortSignal,
 ): Promise<void> {
@@ -74,10 +77,10 @@ export async function createFolders(
   const body = {
     Image: await emptyImage(engine, signal),
     Cmd: ['/never-started'],
-    Labels: { [label.node]: node, [label.task]: task, [label.container]: name },
+    Labels: { [dockerLabels.node]: node, [dockerLabels.task]: task, [dockerLabels.container]: name },
     HostConfig: { Binds, NetworkMode: 'none' },
   }
-  await engine.call('POST', '/containers/create', { query: { name }, body }).catch(ignoring(409))
-  await engine.call('POST', `/containers/${name}/start`).catch(ignoring(400, 404, 500))
-  await engine.call('DELETE', `/containers/${name}`, { query: { force: true } }).catch(ignoring(404, 409))
+  await engine.call('POST', '/containers/create', { query: { name }, body }).catch(ignoreStatuses(409))
+  await engine.call('POST', `/containers/${name}/start`).catch(ignoreStatuses(400, 404, 500))
+  await engine.call('DELETE', `/containers/${name}`, { query: { force: true } }).catch(ignoreStatuses(404, 409))
 }

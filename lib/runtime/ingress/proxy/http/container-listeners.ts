@@ -2,7 +2,7 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { type TaskPort, variableOf } from '../../../../model/traffic/port.js'
 
-export interface Listening {
+export interface ListeningPort {
   readonly port: number
   readonly isLoopback: boolean
 }
@@ -13,7 +13,7 @@ const loopback = /^(?:(?:0{16}FFFF0000)?\w{6}7F|0{24}01000000)$/
 const engineResolver = '0B00007F'
 
 /** Empty if no process of the container is visible. */
-export async function listenersOfContainer(task: string, address: string): Promise<readonly Listening[]> {
+export async function listenersOfContainer(task: string, address: string): Promise<readonly ListeningPort[]> {
   // A process may end meanwhile, or belong to another user.
   const read = (pid: string, file: string): Promise<string> => readFile(`/proc/${pid}/${file}`, 'latin1').catch(() => '')
   let found: string | undefined
@@ -27,14 +27,14 @@ export async function listenersOfContainer(task: string, address: string): Promi
 }
 
 /** Reads the rows of /proc/net/tcp in state 0A, LISTEN. */
-export function parseListeners(table: string): readonly Listening[] {
+export function parseListeners(table: string): readonly ListeningPort[] {
   return [...table.matchAll(/^ *\d+: (\w+):(\w{4}) \S+ 0A /gm)]
     .filter(([, address]) => address !== engineResolver)
     .map(([, address = '', port = '']) => ({ port: Number.parseInt(port, 16), isLoopback: loopback.test(address) }))
 }
 
 /** Explains a refused connection to the port with this number. */
-export function describeDeafPort(port: TaskPort, number: number, listening: readonly Listening[]): string {
+export function describeDeafPort(port: TaskPort, number: number, listening: readonly ListeningPort[]): string {
   if (listening.some((each) => each.port === number && each.isLoopback))
     return `the app is bound to localhost (127.0.0.1:${number}) inside its container; make it listen on 0.0.0.0`
   const message = `nobody listens on port ${number}`

@@ -1,7 +1,7 @@
 /** One request on the client's side, whichever version of HTTP the client speaks. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex, Readable, Writable } from 'node:stream'
-import { reset } from '../splice.js'
+import { resetConnection } from '../splice.js'
 import { afterReads } from './after-reads.js'
 import { hasBody, headText, pairsOf, type RequestHead } from './messages.js'
 
@@ -103,7 +103,7 @@ export class Http1Downstream implements Downstream {
     this.carrier.cork() // Node would otherwise delay the write beyond the reset
     this.#release()
     this.carrier.uncork()
-    reset(this.carrier)
+    resetConnection(this.carrier)
   }
 
   limitSilence(ms: number): void {

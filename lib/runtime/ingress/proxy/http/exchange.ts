@@ -3,9 +3,9 @@ import type { Duplex, Readable } from 'node:stream'
 import { messageOf } from '../../../../base/errors.js'
 import { withoutPrefix } from '../../../../model/traffic/http-route.js'
 import type { RouteOptions } from '../../../../model/traffic/route-options.js'
-import type { Destination } from '../../destination.js'
-import type { Passage, ProxyContext } from '../context.js'
-import type { Connected } from '../dialer.js'
+import type { ServiceDestination } from '../../destination.js'
+import type { ProxiedConnection, ProxyContext } from '../context.js'
+import type { DialedTask } from '../dialer.js'
 import { splice } from '../splice.js'
 import { afterReads } from './after-reads.js'
 import { BodyCopy, type CopyBudget } from './body-copy.js'
@@ -18,13 +18,13 @@ import {
   headText,
   isEventStream,
   isSafe,
+  type RequestTarget,
   requestTrailers,
-  type Target,
   wantsUpgrade,
 } from './messages.js'
 import { setRequestHeaders } from './options/headers.js'
 import { type RequestContext, setHeader } from './request-context.js'
-import type { Failure, Receiver, Sender, Sending } from './upstream/sender.js'
+import type { ResponseReceiver, UpstreamFailure, UpstreamRequest, UpstreamSender } from './upstream/sender.js'
 import { sendWithH2c } from './upstream/with-h2c.js'
 import { sendWithNode } from './upstream/with-node.js'
 import { sendWithUndici } from './upstream/with-undici.js'
@@ -36,13 +36,13 @@ export interface ExchangeDeps extends Pick<ProxyContext, 'dialer' | 'balancer' |
 }
 
 /** What the exchange needs of the request's route. */
-export interface Forwarded extends RouteOptions {
-  readonly to: Destination
+export interface ExchangeRoute extends RouteOptions {
+  readonly to: ServiceDestination
   readonly bodyBytesMax?: number
   /** The request arrives with the path that these settings give it. */
   readonly upstream: Upstream
   /** The settings for a task of this version. Undefined if the route has gained an access rule while the request waited. */
-  upstreamFor(target: Target, version: number | undefined): Upstream | undefined
+  upstreamFor(target: RequestTarget, version: number | undefined): Upstream | undefined
 }
 
 const failures = {
@@ -52,7 +52,7 @@ const failures = {
   504: ['timed_out_requests', 'the service did not respond in time'],
 } as const
 
-const senders = { undici: sendWithUndici, node: sendWithNode, h2c: sendWithH2c } satisfies Record<string, Sender>
+const senders = { undici: sendWithUndici, node: sendWithNode, h2c: sendWithH2c } satisfies Record<string, UpstreamSender>
 
 /** A task that ignores `Expect` waits for the body. After this time the proxy asks the client for it, as curl would send it. */
 const continueMs = 1_000
@@ -64,26 +64,26 @@ const interimBytesMax = 256 * 1024
  */
 const refusals = { ofTask: 3, inAll: 5, avoidMs: 100 }
 
-export class Exchange implements Receiver {
+export class HttpExchange implements ResponseReceiver {
   readonly #deps: ExchangeDeps
   readonly #request: RequestContext
-  readonly #forwarded: Forwarded
-  readonly #passage: Passage
+  readonly #forwarded: ExchangeRoute
+  readonly #passage: ProxiedConnection
   /** As the route's options left them. */
   readonly #headers: string[]
   /** The version of the chosen task, and its settings. */
   #version: number | undefined
   #upstream: Upstream | undefined
   /** Asks another version for an asset in place of this exchange. */
-  #retry: Exchange | undefined
+  #retry: HttpExchange | undefined
   /** Runs while the client waits for status 100. */
   #continueTimer: NodeJS.Timeout | undefined
   #responseTimer: NodeJS.Timeout | undefined
   /** Undefined once the pool or a splice owns the connection. */
-  #connected: Connected | undefined
+  #connected: DialedTask | undefined
   /** The pool's name for connections of this sender to this port. */
   #kind = ''
-  #sending: Sending | undefined
+  #sending: UpstreamRequest | undefined
   /** Only HTTP/2 can refuse a request unread. */
   #copy: BodyCopy | undefined
   /** The task of each refusal. */
@@ -98,7 +98,7 @@ export class Exchange implements Receiver {
   /** The task's response has ended or failed, or the client has gone. */
   #isOver = false
 
-  constructor(deps: ExchangeDeps, request: RequestContext, forwarded: Forwarded, passage?: Passage) {
+  constructor(deps: ExchangeDeps, request: RequestContext, forwarded: ExchangeRoute, passage?: ProxiedConnection) {
     this.#deps = deps
     this.#request = request
     this.#forwarded = forwarded
@@ -173,7 +173,7 @@ export class Exchange implements Receiver {
   onUpgrade(message: string, rawHeaders: string[], rest: Buffer): void {
     const request = this.#request
     const { head, carrier } = request.downstream
-    const { stream } = this.#connected as Connected
+    const { stream } = this.#connected as DialedTask
     this.#endWait()
     if (!wantsUpgrade(head)) {
       this.#fail(502, 'the task switched protocols without being asked')
@@ -197,7 +197,7 @@ export class Exchange implements Receiver {
     this.#sending = undefined
   }
 
-  onError(error: Error, kind: Failure): void {
+  onError(error: Error, kind: UpstreamFailure): void {
     const { hasResponse, isGrpc, downstream } = this.#request
     const h2c = this.#upstream?.h2c
     if (this.#isOver) return
@@ -214,7 +214,7 @@ export class Exchange implements Receiver {
   #onRefusal(): void {
     const { balancer, dialer, counters } = this.#deps
     const request = this.#request
-    const { task, stream } = this.#connected as Connected
+    const { task, stream } = this.#connected as DialedTask
     const attempts = this.#refusedBy.push(task)
     request.isRefused = true
     counters.add('refused_streams')
@@ -248,7 +248,7 @@ export class Exchange implements Receiver {
     request.preferredTask = other
     request.headers = this.#headers
     // The first task's response is still arriving, so the retry needs a receiver of its own.
-    this.#retry = new Exchange(this.#deps, request, this.#forwarded, this.#passage)
+    this.#retry = new HttpExchange(this.#deps, request, this.#forwarded, this.#passage)
     void this.#retry.#attempt('pooled')
     return true
   }
@@ -315,7 +315,7 @@ export class Exchange implements Receiver {
     this.#hasSent = true
   }
 
-  #sendBody(body: Readable, sending: Sending): void {
+  #sendBody(body: Readable, sending: UpstreamRequest): void {
     if (!this.#hasSent) this.#watchBody(body)
     else if (this.#copy?.bytes?.length) sending.body?.write(this.#copy.bytes)
     // An empty body of HTTP/2 ends without a reader, perhaps while the connection to the task was made.

@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import { plainAddress } from '../proxy-protocol.js'
-import { authorityForm, type Origin } from './messages.js'
+import { authorityForm, type RequestOrigin } from './messages.js'
 
 /** Longer chains are cut here. Each hop costs a look-up in the list of trusted proxies. */
 const hopsMax = 16
@@ -11,7 +11,11 @@ const hopsMax = 16
  * Each proxy appends the address that it sees, so the chain is read from the right. The first address that is not trusted is the
  * client. That client has written whatever stands further left.
  */
-export function forwardedClient(headers: IncomingHttpHeaders, origin: Origin, isTrusted: (address: string) => boolean): Origin {
+export function forwardedClient(
+  headers: IncomingHttpHeaders,
+  origin: RequestOrigin,
+  isTrusted: (address: string) => boolean,
+): RequestOrigin {
   if (origin.isTrusted !== true) return origin
   const standard = headers['x-forwarded-for'] === undefined ? itemsOf(headers.forwarded) : []
   const listOf = (header: string, parameter: string): readonly string[] =>
@@ -47,7 +51,7 @@ function itemsOf(header: string | readonly string[] | undefined): readonly strin
   return items.slice(-hopsMax).map((item) => item.trim())
 }
 
-/** Reads a parameter from one element of the `Forwarded` header (RFC 7239 §4). */
+/** Reads a parameter from one element of the `ExchangeRoute` header (RFC 7239 §4). */
 function parameterOf(element: string, name: string): string {
   const pair = element.split(';').find((each) => each.trim().toLowerCase().startsWith(`${name}=`)) ?? ''
   return pair.slice(pair.indexOf('=') + 1).replace(/^"(.*)"$/, '$1')

@@ -7,35 +7,35 @@ import { legacyPathStepText } from '../../../../model/legacy-text/path-step.js'
 import type { CatalogService, CatalogVersion } from '../../../../model/traffic/catalog.js'
 import type { ClosedPort } from '../../../../model/traffic/closed-port.js'
 import { type HttpPorts, plainHost, type ResolvedRoute, RouteIndex, withoutPrefix } from '../../../../model/traffic/http-route.js'
-import { collide, type PortClaim, type ResolvedPort } from '../../../../model/traffic/port.js'
+import { type PortClaim, portsCollide, type ResolvedPort } from '../../../../model/traffic/port.js'
 import type { ProxyContext, ProxyPart } from '../context.js'
-import type { Wanted } from '../listeners.js'
+import type { DesiredListener } from '../listeners.js'
 import type { Downstream } from './downstream.js'
-import { Exchange, type ExchangeDeps, type Forwarded } from './exchange.js'
+import { type ExchangeDeps, type ExchangeRoute, HttpExchange } from './exchange.js'
 import { forwardedClient } from './forwarded.js'
-import { Front } from './front.js'
+import { HttpFrontend } from './frontend.js'
 import { IdlePool } from './idle-pool.js'
-import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from './messages.js'
+import { mayLeave, type RequestOrigin, type RequestTarget, readTarget, requestHeaders } from './messages.js'
 import { accessRulesFor } from './options/other-spellings.js'
 import { RateLimits } from './options/rate-limit.js'
 import { stepsOf } from './options/steps.js'
 import type { ProxyWatch } from './proxy-watch.js'
-import { headerOf, RequestContext, type Step, setHeader } from './request-context.js'
+import { headerOf, RequestContext, type RouteStep, setHeader } from './request-context.js'
 import type { RequestTrace } from './request-trace.js'
 import { type Upstream, upstreamOf, upstreamOfVersion } from './versions.js'
 
 type Scheme = keyof HttpPorts
 
-interface Entry extends ResolvedRoute, Forwarded {
+interface Entry extends ResolvedRoute, ExchangeRoute {
   readonly service: CatalogService
   readonly pem: string | undefined
   /** The route's options. */
-  readonly steps: readonly Step[]
+  readonly steps: readonly RouteStep[]
   /** Made at the first handshake. */
   context?: SecureContext
 }
 
-const noTarget: Target = { authority: '', host: '', path: '', query: '' }
+const noTarget: RequestTarget = { authority: '', host: '', path: '', query: '' }
 const challengePath = '/.well-known/acme-challenge/'
 
 export class HttpRoutes implements ProxyPart {
@@ -52,7 +52,7 @@ export class HttpRoutes implements ProxyPart {
   /** The hosts with a certificate that are IP addresses. */
   #addresses: readonly string[] = []
   #schemes: readonly Scheme[] = []
-  #front: Front | undefined
+  #front: HttpFrontend | undefined
 
   constructor(context: ProxyContext, trace: RequestTrace, proxies: ProxyWatch) {
     this.#proxies = proxies
@@ -95,7 +95,7 @@ export class HttpRoutes implements ProxyPart {
     if (claim.port === 0) return `its --${scheme}-port is 0`
     if (!this.#schemes.includes(scheme))
       return scheme === 'http' ? 'no service has a route' : 'no route has a certificate; set tls'
-    const takes = (port: ResolvedPort): boolean => collide({ ...port, port: port.published ?? 0 }, claim)
+    const takes = (port: ResolvedPort): boolean => portsCollide({ ...port, port: port.published ?? 0 }, claim)
     const holder = this.#context.catalog.services().find(({ ports }) => ports.some(takes))
     const service = holder?.namespace === undefined ? holder?.name : holder.id
     return service && legacyPathStepText({ code: 'published-port', port: claim.port, service })
@@ -135,7 +135,7 @@ export class HttpRoutes implements ProxyPart {
         service,
         upstream,
         pem: certificates.find(({ hosts }) => hosts.includes(route.host))?.pem,
-        steps: steps[index] as readonly Step[],
+        steps: steps[index] as readonly RouteStep[],
         to: { service: id, port: upstream.port, balance: ports[route.portIndex]?.balance },
         upstreamFor: (target, version) => this.#upstreamFor(entry, target, version),
       }
@@ -144,7 +144,7 @@ export class HttpRoutes implements ProxyPart {
   }
 
   /** A request may wait for a task while the routes change, for example in a rollback to a version with a login. */
-  #upstreamFor(entry: Entry, target: Target, version: number | undefined): Upstream | undefined {
+  #upstreamFor(entry: Entry, target: RequestTarget, version: number | undefined): Upstream | undefined {
     const service = this.#context.catalog.service(entry.service.id) ?? entry.service
     if (service === entry.service) return upstreamOfVersion(service, version, target) ?? entry.upstream
     const passed = accessRulesFor(entry.service.routes ?? [], target)
@@ -153,8 +153,8 @@ export class HttpRoutes implements ProxyPart {
     return upstreamOfVersion(service, version, target) ?? (route ? upstreamOf(route, service.ports) : entry.upstream)
   }
 
-  #wanted(scheme: Scheme): Wanted {
-    this.#front ??= new Front({
+  #wanted(scheme: Scheme): DesiredListener {
+    this.#front ??= new HttpFrontend({
       counters: this.#context.counters,
       certificateFor: (host) => this.#certifiedEntry(plainHost(host))?.context,
       certificateAt: (local) => this.#certifiedEntry(this.#hostAt(local))?.pem,
@@ -196,7 +196,7 @@ export class HttpRoutes implements ProxyPart {
     return entry?.context && entry
   }
 
-  #serve(downstream: Downstream, connection: Origin): void {
+  #serve(downstream: Downstream, connection: RequestOrigin): void {
     const { counters, isTrusted } = this.#context
     const origin = forwardedClient(downstream.head.headers, connection, isTrusted)
     const target = readTarget(downstream.head)
@@ -239,7 +239,7 @@ export class HttpRoutes implements ProxyPart {
         await step(request)
         if (request.hasResponse || request.isClosed) return
       }
-      new Exchange(this.#exchanges, request, entry).start()
+      new HttpExchange(this.#exchanges, request, entry).start()
     } catch (error) {
       request.respond(500, { cause: `an option of the route failed: ${messageOf(error)}`, body: 'the proxy failed\n' })
     }
@@ -259,14 +259,14 @@ export class HttpRoutes implements ProxyPart {
   }
 
   /** A client that named no port came through port 80, so it is sent to port 443 even if a router maps both to other ports. */
-  #secureUrl({ authority, host, path, query }: Target): string {
+  #secureUrl({ authority, host, path, query }: RequestTarget): string {
     const isUsual = this.ports.https === 443 || (this.ports.http !== 80 && !/:\d+$/.test(authority))
     return `https://${host}${isUsual ? '' : `:${this.ports.https}`}${path}${query}`
   }
 }
 
 /** An earlier version may route a longer prefix than the served route does. */
-function mayLeaveRoute({ path, service }: Entry, target: Target): boolean {
+function mayLeaveRoute({ path, service }: Entry, target: RequestTarget): boolean {
   const leaves = ({ version }: CatalogVersion) => mayLeave(upstreamOfVersion(service, version, target)?.path ?? '/', target.path)
   return mayLeave(path, target.path) || service.versions?.some(leaves) === true
 }

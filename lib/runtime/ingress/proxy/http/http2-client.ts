@@ -1,15 +1,15 @@
 /** One client connection of HTTP/2: its limits and its lifetime. WebSockets are not offered, so clients use HTTP/1.1 for them. */
 import * as http2 from 'node:http2'
 import type { Socket } from 'node:net'
-import type { Counters } from '../counters.js'
-import { ignore } from '../splice.js'
+import type { IngressCounters } from '../counters.js'
+import { ignoreError } from '../splice.js'
 import type { Downstream } from './downstream.js'
 import { Http2Downstream } from './http2-downstream.js'
 import type { httpLimits } from './limits.js'
 import { needsHttp1 } from './needs-http1.js'
 
 export interface Http2Deps {
-  readonly counters: Counters
+  readonly counters: IngressCounters
   readonly limits: typeof httpLimits
   serve(downstream: Downstream): void
 }
@@ -77,7 +77,7 @@ export class Http2Client {
 
   #begin(stream: http2.ServerHttp2Stream, fields: http2.IncomingHttpHeaders): void {
     const { limits, counters } = this.#deps
-    stream.on('error', ignore)
+    stream.on('error', ignoreError)
     if (stream.closed || stream.destroyed) {
       this.#countReset()
       return

@@ -1,14 +1,14 @@
 /** Keeps connections to tasks between requests. They close when their task leaves, so a drain waits only for open requests. */
 import type { Duplex } from 'node:stream'
 import type { ProxyContext } from '../context.js'
-import type { Connected } from '../dialer.js'
+import type { DialedTask } from '../dialer.js'
 
 /** Shorter than the keep-alive time of common servers, from 2 s. A request fails if it meets the server's close. */
 const idleMs = 1_000
 const idlePerKindMax = 256
 
 /** A connection from its first time in the pool until it closes. */
-interface PooledConnection extends Connected {
+interface PooledConnection extends DialedTask {
   readonly timer: NodeJS.Timeout
   /** The list that holds it while it is idle. */
   list: PooledConnection[] | undefined
@@ -31,7 +31,7 @@ export class IdlePool {
     return pooled && this.#takeOut(pooled)
   }
 
-  keep({ task, stream }: Connected, kind: string): void {
+  keep({ task, stream }: DialedTask, kind: string): void {
     const { balancer } = this.#context
     const list = balancer.isOffered(task) ? this.#listOf(task, kind) : undefined
     if (list === undefined || list.length >= idlePerKindMax || !stream.readable || !stream.writable) {

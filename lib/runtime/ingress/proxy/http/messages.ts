@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { plainHost } from '../../../../model/traffic/http-route.js'
 
-export interface Target {
+export interface RequestTarget {
   /** Host and port, as the client wrote them. */
   readonly authority: string
   readonly host: string
@@ -13,7 +13,7 @@ export interface Target {
 }
 
 /** The client's connection, or the client that trusted proxies report. */
-export interface Origin {
+export interface RequestOrigin {
   readonly scheme: 'http' | 'https'
   readonly address: string
   readonly localPort: number
@@ -48,12 +48,12 @@ const hopByHop = new Set([
 ])
 /** Set by the proxy alone. CGI-style servers read `_` as `-`. */
 const replaced = /^(?:host|expect|forwarded|x[-_]forwarded[-_].*|x[-_]real[-_]ip|x[-_]request[-_]id)$/
-/** A trusted proxy may add others, such as `X-Forwarded-User`. */
+/** A trusted proxy may add others, such as `X-ExchangeRoute-User`. */
 const replacedBehindProxy = new RegExp(`(?!x-forwarded-(?!(?:for|proto|host|port)$)[-a-z]+$)${replaced.source}`)
 const idForm = /^[-\w.:;=+/@]{1,128}$/
 
 /** Undefined for a request that has no single, well-formed target. */
-export function readTarget({ url = '', headers, rawHeaders }: Head): Target | undefined {
+export function readTarget({ url = '', headers, rawHeaders }: Head): RequestTarget | undefined {
   const [match, authority = headers.host ?? '', path = '/', query = ''] = targetForm.exec(url) ?? []
   let hosts = 0
   for (let index = 0; index < rawHeaders.length; index += 2) if (isNamed(rawHeaders[index] as string, 'host')) hosts++
@@ -154,7 +154,7 @@ function withLengthLast(headers: readonly string[]): string[] {
 }
 
 /** The headers that a task gets, except those that concern its connection. */
-export function requestHeaders(request: Head, target: Target, client: Origin): string[] {
+export function requestHeaders(request: Head, target: RequestTarget, client: RequestOrigin): string[] {
   const { scheme, address, localPort, proxies, authority = target.authority } = client
   const headers = endToEndHeaders(request.rawHeaders, client.isTrusted ? replacedBehindProxy : replaced)
   let [chain, standard] = [address, `${forwardedFor(address)};host="${authority}";proto=${scheme}`]

@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { RouteOptions } from '../../../../model/traffic/route-options.js'
 import { treatsProxyAsClient, type UntrustedProxy } from '../../../../model/traffic/untrusted-proxy.js'
-import type { Origin } from './messages.js'
+import type { RequestOrigin } from './messages.js'
 
 /** Behind a balancer, every request would be reported. */
 const pauseMs = 60_000
@@ -15,7 +15,7 @@ export class ProxyWatch {
     this.#report = report
   }
 
-  record(route: RouteOptions, service: string, { address, isTrusted }: Origin, headers: IncomingHttpHeaders): void {
+  record(route: RouteOptions, service: string, { address, isTrusted }: RequestOrigin, headers: IncomingHttpHeaders): void {
     if (isTrusted || (route.allow ?? route.deny ?? route.rateLimit) === undefined) return
     if ((headers['x-forwarded-for'] ?? headers.forwarded ?? headers['x-real-ip']) === undefined) return
     const nowMs = performance.now()

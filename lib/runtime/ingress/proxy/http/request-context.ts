@@ -4,12 +4,12 @@ import type { Transform } from 'node:stream'
 import type { Balance } from '../../../../model/traffic/port.js'
 import type { Downstream } from './downstream.js'
 import { grpcErrorMessage, grpcFailure, isGrpc } from './grpc.js'
-import { headerOf, type Origin, requestIdOf, type Target } from './messages.js'
+import { headerOf, type RequestOrigin, type RequestTarget, requestIdOf } from './messages.js'
 
 export { headerOf }
 
 /** An option of a route. Steps run in order before the request goes to a task, until one responds. A step that throws gives 500. */
-export type Step = (request: RequestContext) => void | Promise<void>
+export type RouteStep = (request: RequestContext) => void | Promise<void>
 
 /** A response before its head is sent. */
 export interface PendingResponse {
@@ -48,9 +48,9 @@ export class RequestContext implements Outcome {
   /** The task and the client get it as `X-Request-Id`. */
   readonly id: string
   readonly isGrpc: boolean
-  readonly target: Target
+  readonly target: RequestTarget
   /** The client as the proxy believes it: behind a trusted proxy, what that proxy reports. */
-  readonly client: Origin
+  readonly client: RequestOrigin
   /** The request's headers as the task will get them, names and values in turn. */
   headers: string[] = []
   /** The path and query that the task will get. */
@@ -90,7 +90,7 @@ export class RequestContext implements Outcome {
   #hooks: ((response: PendingResponse) => void)[] | undefined
   #through: Transform | undefined
 
-  constructor(downstream: Downstream, target: Target, client: Origin, ended: (request: RequestContext) => void) {
+  constructor(downstream: Downstream, target: RequestTarget, client: RequestOrigin, ended: (request: RequestContext) => void) {
     this.downstream = downstream
     this.id = requestIdOf(downstream.head)
     this.isGrpc = downstream.head.httpVersion === '2' && isGrpc(downstream.head.headers['content-type'])

@@ -2,7 +2,7 @@
 import { deferred } from '../../../../base/async/deferred.js'
 import type { NamedContainer, NetworkBridge } from '../../../drivers/container-names.js'
 
-export interface Container extends NamedContainer {
+export interface LocalContainer extends NamedContainer {
   /** Task id. */
   readonly id: string
 }
@@ -10,13 +10,13 @@ export interface Container extends NamedContainer {
 /** How long a packet waits for the engine to report its container's address. The engine gives up on a query after 4 s. */
 const identifyMs = 3_500
 
-export class Containers {
-  readonly #byTask = new Map<string, Container>()
-  readonly #byAddress = new Map<string, Container>()
+export class LocalContainers {
+  readonly #byTask = new Map<string, LocalContainer>()
+  readonly #byAddress = new Map<string, LocalContainer>()
   readonly #starting = new Set<string>()
   readonly #waiters = new Set<() => void>()
 
-  get all(): ReadonlyMap<string, Container> {
+  get all(): ReadonlyMap<string, LocalContainer> {
     return this.#byTask
   }
 
@@ -33,7 +33,7 @@ export class Containers {
     for (const check of this.#waiters) check()
   }
 
-  at(address: string): Container | undefined {
+  at(address: string): LocalContainer | undefined {
     return this.#byAddress.get(address)
   }
 
@@ -53,10 +53,10 @@ export class Containers {
 }
 
 /** The firewall keeps a container from the listeners of other bridges, but a reload of the host's rules suspends that. */
-export function isOn({ bridges }: Container, { device }: NetworkBridge): boolean {
+export function isOn({ bridges }: LocalContainer, { device }: NetworkBridge): boolean {
   return bridges.some((bridge) => bridge.device === device)
 }
 
-function addressesOf(container: Container | undefined): readonly string[] {
+function addressesOf(container: LocalContainer | undefined): readonly string[] {
   return Object.values(container?.running?.addresses ?? {})
 }

@@ -3,8 +3,8 @@ import { readFile } from 'node:fs/promises'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { directSourceOf, type NetworkBridge } from '../../../drivers/container-names.js'
 import type { ProxyContext } from '../context.js'
-import type { Activity } from '../drain-rules.js'
-import type { Containers } from './containers.js'
+import type { ConnectionActivity } from '../drain-rules.js'
+import type { LocalContainers } from './containers.js'
 import { directPortsOf, directTaskOf } from './direct-rules.js'
 import type { DirectPort } from './rules.js'
 import { parseSockets, type TcpSocket } from './socket-table.js'
@@ -23,12 +23,12 @@ const checkIntervalMs = { first: 100, until: 60_000, again: 1_000 }
 
 export class DirectPaths {
   readonly #context: ProxyContext
-  readonly #containers: Containers
+  readonly #containers: LocalContainers
   readonly #changed: () => void
   readonly #watched = new Map<string, Watched>()
 
   /** @param changed Asks for new rules. */
-  constructor(context: ProxyContext, containers: Containers, changed: () => void) {
+  constructor(context: ProxyContext, containers: LocalContainers, changed: () => void) {
     this.#context = context
     this.#containers = containers
     this.#changed = changed
@@ -68,7 +68,7 @@ export class DirectPaths {
   }
 
   /** Undefined if the task has no direct connection. Those of an earlier proxy count too. */
-  async activityOf(task: string): Promise<Activity | undefined> {
+  async activityOf(task: string): Promise<ConnectionActivity | undefined> {
     const { running, bridges = [] } = this.#containers.all.get(task) ?? {}
     if (running === undefined) return undefined
     const sources = bridges.map(directSourceOf)

@@ -1,7 +1,7 @@
 /** Reads DNS queries and writes their replies. Pure. Source: RFC 1035 §4.1. */
 import dns from 'dns-packet'
 
-export interface Query {
+export interface DnsQuery {
   readonly bytes: Buffer
   /** In lower case. */
   readonly name: string
@@ -10,7 +10,7 @@ export interface Query {
   readonly questionEnd: number
 }
 
-export interface Found {
+export interface DnsRecords {
   readonly addresses: readonly string[]
   /** The answer to a reverse lookup. */
   readonly pointer?: string | undefined
@@ -19,7 +19,7 @@ export interface Found {
 
 /** A question has at most 259 bytes. The rest is room for EDNS options. */
 export const queryBytesMax = 1_024
-export const codes = { serverFailure: 2, noSuchName: 3, refused: 5 } as const
+export const dnsErrorCodes = { serverFailure: 2, noSuchName: 3, refused: 5 } as const
 
 const responseFlag = 0x8000
 const headerBytes = 12
@@ -27,7 +27,7 @@ const recordBytes = 16
 const replyBytesMax = { udp: 512, tcp: 65_535 }
 
 /** Undefined for anything except a standard query with one question. Answering a reply could start a loop. */
-export function readQuery(bytes: Buffer): Query | undefined {
+export function readQuery(bytes: Buffer): DnsQuery | undefined {
   if (bytes.length < headerBytes || bytes.length > queryBytesMax) return undefined
   if (bytes.readUInt8(2) >> 3 !== 0 || bytes.readUInt16BE(4) !== 1) return undefined
   try {
@@ -38,14 +38,18 @@ export function readQuery(bytes: Buffer): Query | undefined {
   }
 }
 
-export function failure(query: Query, code: (typeof codes)[keyof typeof codes]): Buffer {
-  return beginReply(query, code === codes.noSuchName ? code | dns.AUTHORITATIVE_ANSWER : code, 0)
+export function dnsErrorReply(query: DnsQuery, code: (typeof dnsErrorCodes)[keyof typeof dnsErrorCodes]): Buffer {
+  return beginReply(query, code === dnsErrorCodes.noSuchName ? code | dns.AUTHORITATIVE_ANSWER : code, 0)
 }
 
 /** Other types than A get an empty answer. After "no such name" for AAAA, musl would discard the addresses too. */
-export function encodeDnsAnswer(query: Query, { addresses, pointer, ttlSeconds }: Found, protocol: 'udp' | 'tcp'): Buffer {
+export function encodeDnsAnswer(
+  query: DnsQuery,
+  { addresses, pointer, ttlSeconds }: DnsRecords,
+  protocol: 'udp' | 'tcp',
+): Buffer {
   if (pointer !== undefined) return pointerReply(query, pointer, ttlSeconds)
-  if (addresses.length === 0) return failure(query, codes.noSuchName)
+  if (addresses.length === 0) return dnsErrorReply(query, dnsErrorCodes.noSuchName)
   const wanted = query.type === 'A' ? addresses.length : 0
   const count = Math.min(wanted, Math.floor((replyBytesMax[protocol] - query.questionEnd) / recordBytes))
   const reply = beginReply(query, dns.AUTHORITATIVE_ANSWER | (count < wanted ? dns.TRUNCATED_RESPONSE : 0), count)
@@ -60,14 +64,14 @@ export function encodeDnsAnswer(query: Query, { addresses, pointer, ttlSeconds }
   return reply
 }
 
-function pointerReply(query: Query, data: string, ttl: number): Buffer {
+function pointerReply(query: DnsQuery, data: string, ttl: number): Buffer {
   const answers = query.type === 'PTR' ? [{ type: 'PTR' as const, name: query.name, ttl, data }] : []
   const head = beginReply(query, dns.AUTHORITATIVE_ANSWER, answers.length).subarray(0, query.questionEnd)
   return Buffer.concat([head, dns.encode({ answers }).subarray(headerBytes)])
 }
 
 /** Copies the query's id and question, and leaves room for the records. dns-packet's encoder is slower and repeats each name. */
-function beginReply({ bytes, questionEnd }: Query, flags: number, records: number): Buffer {
+function beginReply({ bytes, questionEnd }: DnsQuery, flags: number, records: number): Buffer {
   const reply = Buffer.allocUnsafe(questionEnd + records * recordBytes)
   bytes.copy(reply, 0, 0, questionEnd)
   reply.writeUInt16BE(responseFlag | flags | dns.RECURSION_AVAILABLE | (bytes.readUInt16BE(2) & dns.RECURSION_DESIRED), 2)

@@ -5,16 +5,24 @@ import { connect, isIPv6, type Socket } from 'node:net'
 import { deferred } from '../../../../base/async/deferred.js'
 import type { HostPort } from '../../../../base/host-port.js'
 import type { Protocol } from '../../../../model/traffic/port.js'
-import type { Counters } from '../counters.js'
-import { ignore } from '../splice.js'
-import { codes, encodeDnsAnswer, type Found, failure, type Query, queryBytesMax, readQuery } from './dns-messages.js'
+import type { IngressCounters } from '../counters.js'
+import { ignoreError } from '../splice.js'
+import {
+  type DnsQuery,
+  type DnsRecords,
+  dnsErrorCodes,
+  dnsErrorReply,
+  encodeDnsAnswer,
+  queryBytesMax,
+  readQuery,
+} from './dns-messages.js'
 
-export type Resolution = Found | { readonly forwardTo: readonly HostPort[] }
+export type DnsResolution = DnsRecords | { readonly forwardTo: readonly HostPort[] }
 
-export interface Zone {
+export interface DnsZone {
   /** Returns a promise if the client cannot be identified yet. */
   waitFor(client: string): Promise<void> | undefined
-  resolve(name: string, client: string): Resolution
+  resolve(name: string, client: string): DnsResolution
 }
 
 /** Queries that wait for another server or for their container's start. Each may hold a socket for each server. Further queries fail at once. */
@@ -26,11 +34,11 @@ const nextServerMs = 1_300
 const idleMs = 10_000
 
 export class DnsServer {
-  readonly #zone: Zone
-  readonly #counters: Counters
+  readonly #zone: DnsZone
+  readonly #counters: IngressCounters
   #waiting = 0
 
-  constructor(zone: Zone, counters: Counters) {
+  constructor(zone: DnsZone, counters: IngressCounters) {
     this.#zone = zone
     this.#counters = counters
   }
@@ -42,7 +50,7 @@ export class DnsServer {
       // Sending throws if the socket has closed meanwhile, or if the client's port is 0.
       this.#reply(query, address, 'udp')
         .then((reply) => socket.send(reply, port, address))
-        .catch(ignore)
+        .catch(ignoreError)
     })
   }
 
@@ -62,13 +70,13 @@ export class DnsServer {
     client.destroy()
   }
 
-  #read(bytes: Buffer): Query | undefined {
+  #read(bytes: Buffer): DnsQuery | undefined {
     const query = readQuery(bytes)
     this.#counters.add(query === undefined ? 'dns_malformed' : 'dns_queries')
     return query
   }
 
-  async #reply(query: Query, client: string, protocol: Protocol): Promise<Buffer> {
+  async #reply(query: DnsQuery, client: string, protocol: Protocol): Promise<Buffer> {
     const isFull = this.#waiting >= waitingMax
     this.#waiting++
     try {
@@ -76,10 +84,10 @@ export class DnsServer {
       if (identified !== undefined) await identified
       const found = this.#zone.resolve(query.name, client)
       if ('addresses' in found) return encodeDnsAnswer(query, found, protocol)
-      if (found.forwardTo.length === 0) return failure(query, codes.refused)
+      if (found.forwardTo.length === 0) return dnsErrorReply(query, dnsErrorCodes.refused)
       const reply = isFull ? undefined : await forward(query.bytes, found.forwardTo, protocol)
       this.#counters.add(reply === undefined ? 'dns_failed' : 'dns_forwarded')
-      return reply ?? failure(query, codes.serverFailure)
+      return reply ?? dnsErrorReply(query, dnsErrorCodes.serverFailure)
     } finally {
       this.#waiting--
     }
@@ -102,8 +110,8 @@ async function forward(query: Buffer, servers: readonly HostPort[], protocol: Pr
     void sendRequest(query, server, over.signal)
       .catch(() => undefined)
       .then((reply) => {
-        const code = (reply?.[3] ?? codes.serverFailure) & 15
-        if (code !== codes.serverFailure && code !== codes.refused) answered.resolve(reply)
+        const code = (reply?.[3] ?? dnsErrorCodes.serverFailure) & 15
+        if (code !== dnsErrorCodes.serverFailure && code !== dnsErrorCodes.refused) answered.resolve(reply)
         else if (++failed === servers.length) answered.resolve(undefined)
         else queryNext()
       })
@@ -118,7 +126,7 @@ async function forward(query: Buffer, servers: readonly HostPort[], protocol: Pr
 
 /** A socket for each query keeps the source port unpredictable (RFC 5452). */
 async function queryUdp(query: Buffer, { host, port }: HostPort, signal: AbortSignal): Promise<Buffer | undefined> {
-  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4').on('error', ignore)
+  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4').on('error', ignoreError)
   try {
     socket.connect(port, host)
     await once(socket, 'connect', { signal })
@@ -132,7 +140,7 @@ async function queryUdp(query: Buffer, { host, port }: HostPort, signal: AbortSi
 }
 
 async function queryTcp(query: Buffer, server: HostPort, signal: AbortSignal): Promise<Buffer | undefined> {
-  const socket = connect({ ...server, signal }).on('error', ignore)
+  const socket = connect({ ...server, signal }).on('error', ignoreError)
   socket.write(framed(query))
   for await (const reply of messagesOf(socket, 65_535)) return reply
   return undefined

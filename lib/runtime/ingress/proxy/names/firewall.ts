@@ -3,8 +3,8 @@ import { readFile } from 'node:fs/promises'
 import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 import { restoreRules, runNetTool, savedRules } from '../../../drivers/net-tools.js'
-import { ignore } from '../splice.js'
-import { devicesIn, installScript, type Rules, removeScript } from './rules.js'
+import { ignoreError } from '../splice.js'
+import { type BridgeRules, devicesIn, installScript, removeScript } from './rules.js'
 
 /** A user may choose a bridge's name, and the name becomes part of the rules. */
 export const deviceForm = /^\w[-\w.]{0,14}$/
@@ -29,20 +29,20 @@ export async function isForwarding({ device }: NetworkBridge): Promise<boolean> 
   return (await readFile(`/proc/sys/net/ipv4/conf/${device}/forwarding`, 'latin1').catch(() => '')).startsWith('1')
 }
 
-export async function install(bridge: NetworkBridge, rules: Rules): Promise<void> {
+export async function installBridgeRules(bridge: NetworkBridge, rules: BridgeRules): Promise<void> {
   await restoreRules(installScript(bridge, rules, await savedRules()))
 }
 
-export async function uninstall(bridge: NetworkBridge): Promise<void> {
-  await route('delete', bridge).catch(ignore) // the bridge may be gone already
+export async function uninstallBridgeRules(bridge: NetworkBridge): Promise<void> {
+  await route('delete', bridge).catch(ignoreError) // the bridge may be gone already
   await restoreRules(removeScript(bridge.device, await savedRules()))
 }
 
 /** Removes the rules of bridges that no longer exist. */
-export async function sweep(saved: string): Promise<void> {
+export async function removeStaleBridgeRules(saved: string): Promise<void> {
   const present = new Set((await readFile('/proc/net/dev', 'utf8')).match(/\S+(?=:)/g))
   for (const device of devicesIn(saved).filter((each) => !present.has(each)))
-    await restoreRules(removeScript(device, saved)).catch(ignore) // another peer of this host may have been faster
+    await restoreRules(removeScript(device, saved)).catch(ignoreError) // another peer of this host may have been faster
 }
 
 function route(action: string, bridge: NetworkBridge): Promise<string> {

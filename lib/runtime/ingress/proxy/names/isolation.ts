@@ -8,7 +8,7 @@ import type { HttpPorts } from '../../../../model/traffic/http-route.js'
 import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 import { hasDevice, restoreRules, savedRules } from '../../../drivers/net-tools.js'
-import { ignore } from '../splice.js'
+import { ignoreError } from '../splice.js'
 import { blocksMetadata, type IsolatedBridge, type IsolationPlan, isolatedBridgesIn, isolationScript } from './isolation-rules.js'
 
 export interface IsolationDeps {
@@ -58,7 +58,7 @@ export class NetworkIsolation {
     if (isDeepStrictEqual(plan, this.#installed)) return
     await restoreRules(isolationScript(this.#deps.node, plan, await savedRules()))
     // The rules cover only IPv4, so the host must have no link-local address on the bridge. A kernel may lack IPv6.
-    for (const { device } of own) await writeFile(`/proc/sys/net/ipv6/conf/${device}/disable_ipv6`, '1').catch(ignore)
+    for (const { device } of own) await writeFile(`/proc/sys/net/ipv6/conf/${device}/disable_ipv6`, '1').catch(ignoreError)
     this.#installed = plan
     this.#isUp = isolated.length > 0
   }

@@ -8,25 +8,25 @@ import { isDeepStrictEqual } from 'node:util'
 import { hashText, mixBits } from '../../../../base/hash.js'
 import { dnsAddressOf, listenerPorts, type NetworkBridge } from '../../../drivers/container-names.js'
 import { isTaken } from '../../bind.js'
-import type { Sockets } from '../sockets.js'
-import { claimRange, install } from './firewall.js'
-import type { Match, Rules } from './rules.js'
+import type { ListeningSockets } from '../sockets.js'
+import { claimRange, installBridgeRules } from './firewall.js'
+import type { BridgeRules, PortMatch } from './rules.js'
 
-export type Listener = Server | UdpSocket
+export type RedirectListener = Server | UdpSocket
 
-export function keyOf(match: Match): string {
+export function keyOf(match: PortMatch): string {
   return 'port' in match ? `${match.address}:${match.port}/${match.protocol}` : match.protocol
 }
 
-export class Redirects {
+export class PortRedirects {
   readonly #bridge: NetworkBridge
-  readonly #sockets: Sockets
-  readonly #serve: (listener: Listener, match: Match) => void
-  readonly #open = new Map<string, { readonly match: Match; readonly toPort: number; readonly listener: Listener }>()
-  #installed: Rules | undefined
+  readonly #sockets: ListeningSockets
+  readonly #serve: (listener: RedirectListener, match: PortMatch) => void
+  readonly #open = new Map<string, { readonly match: PortMatch; readonly toPort: number; readonly listener: RedirectListener }>()
+  #installed: BridgeRules | undefined
   #isClosed = false
 
-  constructor(bridge: NetworkBridge, sockets: Sockets, serve: (listener: Listener, match: Match) => void) {
+  constructor(bridge: NetworkBridge, sockets: ListeningSockets, serve: (listener: RedirectListener, match: PortMatch) => void) {
     this.#bridge = bridge
     this.#sockets = sockets
     this.#serve = serve
@@ -38,10 +38,10 @@ export class Redirects {
 
   /** Runs no program if nothing has changed. Calls must not overlap. */
   async set(
-    matches: readonly Match[],
-    owners: Rules['owners'],
-    direct: Rules['direct'],
-    admitted?: Rules['admitted'],
+    matches: readonly PortMatch[],
+    owners: BridgeRules['owners'],
+    direct: BridgeRules['direct'],
+    admitted?: BridgeRules['admitted'],
   ): Promise<void> {
     if (this.#installed === undefined) await claimRange(this.#bridge)
     const wanted = new Map(matches.map((match) => [keyOf(match), match]))
@@ -49,7 +49,7 @@ export class Redirects {
     if (this.#isClosed) return this.close()
     const redirects = [...this.#open].flatMap(([key, { match, toPort }]) => (wanted.has(key) ? { match, toPort } : []))
     const rules = { owners: new Map(owners), redirects, direct, admitted }
-    if (!isDeepStrictEqual(rules, this.#installed)) await install(this.#bridge, rules)
+    if (!isDeepStrictEqual(rules, this.#installed)) await installBridgeRules(this.#bridge, rules)
     this.#installed = rules
     this.#closeExcept(wanted)
   }
@@ -65,12 +65,12 @@ export class Redirects {
     this.#closeExcept(new Map())
   }
 
-  #closeExcept(retained: ReadonlyMap<string, Match>): void {
+  #closeExcept(retained: ReadonlyMap<string, PortMatch>): void {
     for (const [key, { listener }] of this.#open) if (!retained.has(key) && this.#open.delete(key)) listener.close()
   }
 
   /** A port follows from its match, because the kernel keeps sending a UDP flow to the same port after the proxy has restarted. */
-  async #listen(match: Match): Promise<void> {
+  async #listen(match: PortMatch): Promise<void> {
     const start = mixBits(hashText(keyOf(match)))
     for (let step = 0; ; step++) {
       const port = listenerPorts.from + ((start + step) % listenerPorts.count)

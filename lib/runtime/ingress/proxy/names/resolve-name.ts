@@ -2,10 +2,10 @@
 
 import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { CatalogService, CatalogTask } from '../../../../model/traffic/catalog.js'
-import { overlaps, parseSubnet } from '../../../../model/traffic/subnet.js'
+import { parseSubnet, subnetsOverlap } from '../../../../model/traffic/subnet.js'
 import type { Catalog } from '../../../discovery/index.js'
 import { preferHealthy } from '../../../discovery/prefer-healthy.js'
-import type { Found } from './dns-messages.js'
+import type { DnsRecords } from './dns-messages.js'
 import type { RoutedNames } from './routed-names.js'
 
 /** One network as this node sees it. */
@@ -31,7 +31,7 @@ const tasksPrefix = 'tasks.'
 const reverseSuffix = '.in-addr.arpa'
 
 /** Undefined if nothing on the asker's networks has the name. */
-export function resolveDnsName(name: string, client: DnsClient, catalog: Catalog): Found | undefined {
+export function resolveDnsName(name: string, client: DnsClient, catalog: Catalog): DnsRecords | undefined {
   return (
     resolveContainerName(name, client, catalog) ??
     resolveServiceName(name, client, catalog) ??
@@ -42,7 +42,7 @@ export function resolveDnsName(name: string, client: DnsClient, catalog: Catalog
 }
 
 /** On a routed network, a host name or a task's name means that very container, unless a service has the same name. */
-function resolveContainerName(name: string, client: DnsClient, catalog: Catalog): Found | undefined {
+function resolveContainerName(name: string, client: DnsClient, catalog: Catalog): DnsRecords | undefined {
   const found = client.networks.flatMap((network) => (network.routed?.tasksNamed(name) ?? []).map((task) => ({ task, network })))
   if (found.length === 0) return undefined
   const stackOf = ({ service }: { readonly service: string }) => catalog.service(service)?.stack
@@ -58,7 +58,7 @@ function resolveContainerName(name: string, client: DnsClient, catalog: Catalog)
   return { addresses, ttlSeconds: ttlSeconds.task }
 }
 
-function resolveServiceName(name: string, client: DnsClient, catalog: Catalog): Found | undefined {
+function resolveServiceName(name: string, client: DnsClient, catalog: Catalog): DnsRecords | undefined {
   const meant = servicesNamed(name, client, catalog)
   if (meant === undefined) return undefined
   const { network, services } = meant
@@ -75,7 +75,7 @@ function resolveServiceName(name: string, client: DnsClient, catalog: Catalog): 
   return { addresses, ttlSeconds: services.some(listsTasks) ? ttlSeconds.task : ttlSeconds.service }
 }
 
-function resolveTaskList(name: string, client: DnsClient, catalog: Catalog): Found | undefined {
+function resolveTaskList(name: string, client: DnsClient, catalog: Catalog): DnsRecords | undefined {
   const listed = name.startsWith(tasksPrefix) ? servicesNamed(name.slice(tasksPrefix.length), client, catalog) : undefined
   const addresses = listed?.services.flatMap((service) => taskAddresses(service, client, listed.network, catalog))
   return addresses && { addresses, ttlSeconds: ttlSeconds.task }
@@ -85,7 +85,7 @@ function resolveTaskList(name: string, client: DnsClient, catalog: Catalog): Fou
  * `db-2` means the task in slot 2 of the service with the hostname `db-{{.Task.Slot}}`. The service's own tasks also find one that is
  * starting, because a health check may need a quorum.
  */
-function resolveSlotName(name: string, client: DnsClient, catalog: Catalog): Found | undefined {
+function resolveSlotName(name: string, client: DnsClient, catalog: Catalog): DnsRecords | undefined {
   const meant = slotNamed(name, client, catalog)
   if (meant === undefined) return undefined
   const { network, services, slot } = meant
@@ -106,11 +106,11 @@ function slotNamed(name: string, client: DnsClient, catalog: Catalog) {
 }
 
 /** No other server knows the addresses of a routed network, so an unused one is not forwarded. */
-function resolveReverse(name: string, { networks }: DnsClient): Found | undefined {
+function resolveReverse(name: string, { networks }: DnsClient): DnsRecords | undefined {
   if (!name.endsWith(reverseSuffix)) return undefined
   const address = name.slice(0, -reverseSuffix.length).split('.').reverse().join('.')
   const range = parseSubnet(`${address}/32`)
-  const names = range && networks.find(({ routed }) => routed && overlaps(routed.subnet, range))?.routed
+  const names = range && networks.find(({ routed }) => routed && subnetsOverlap(routed.subnet, range))?.routed
   return names && { addresses: [], pointer: names.nameAt(address), ttlSeconds: ttlSeconds.task }
 }
 

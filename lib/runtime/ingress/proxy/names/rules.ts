@@ -12,7 +12,7 @@ export interface VirtualPort {
 }
 
 /** One virtual port, or all other ports of a protocol. */
-export type Match = VirtualPort | { readonly protocol: Protocol }
+export type PortMatch = VirtualPort | { readonly protocol: Protocol }
 
 /** A TCP port of a virtual address, and the container's port to which the kernel passes it. */
 export interface DirectPort {
@@ -22,11 +22,11 @@ export interface DirectPort {
   readonly toPort: number
 }
 
-export interface Rules {
+export interface BridgeRules {
   /** The owners of virtual addresses, by address. They are kept as comments, so that they outlast the peer as containers do. */
   readonly owners: ReadonlyMap<string, string>
   /** `toPort` is a listener of the proxy, on the address of the DNS server. */
-  readonly redirects: readonly { readonly match: Match; readonly toPort: number }[]
+  readonly redirects: readonly { readonly match: PortMatch; readonly toPort: number }[]
   /** `clients` are the addresses that may use these ports. Undefined means the whole bridge. */
   readonly direct?: { readonly ports: readonly DirectPort[]; readonly clients: readonly string[] | undefined } | undefined
   /** Other bridges whose containers may use the addresses. */
@@ -39,9 +39,13 @@ const tables = ['nat', 'filter'] as const
 type Table = (typeof tables)[number]
 
 /** The input for `iptables-restore --noflush` that replaces the bridge's rules. @param saved The output of iptables-save. */
-export function installScript(bridge: NetworkBridge, { owners, redirects, direct, admitted = [] }: Rules, saved: string): string {
+export function installScript(
+  bridge: NetworkBridge,
+  { owners, redirects, direct, admitted = [] }: BridgeRules,
+  saved: string,
+): string {
   const chain = prefix + bridge.device
-  const redirect = ({ match, toPort }: Rules['redirects'][number]): string => {
+  const redirect = ({ match, toPort }: BridgeRules['redirects'][number]): string => {
     const which = 'port' in match ? `-d ${match.address}/32 -p ${match.protocol} --dport ${match.port}` : `-p ${match.protocol}`
     return `${which} -j DNAT --to-destination ${dnsAddressOf(bridge)}:${toPort}`
   }
@@ -129,7 +133,7 @@ export function isInstalled(device: string, saved: string): boolean {
 }
 
 /** What an earlier proxy has installed. */
-export function readRules(device: string, saved: string): { owners: Rules['owners']; ports: readonly VirtualPort[] } {
+export function readRules(device: string, saved: string): { owners: BridgeRules['owners']; ports: readonly VirtualPort[] } {
   const owners = new Map<string, string>()
   const ports: VirtualPort[] = []
   for (const line of saved.split('\n').filter((each) => each.startsWith(`-A ${prefix}${device} -d `))) {

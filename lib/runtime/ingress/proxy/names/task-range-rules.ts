@@ -1,7 +1,7 @@
 /** Which range a node uses for the addresses of tasks, which tasks get one, and which clients may use them. Pure. */
 import { hashText, mixBits } from '../../../../base/hash.js'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
-import { overlaps, parseSubnet } from '../../../../model/traffic/subnet.js'
+import { parseSubnet, subnetsOverlap } from '../../../../model/traffic/subnet.js'
 import { taskAddressesMax } from '../../../../model/traffic/task-addresses.js'
 import type { NetworkBridge } from '../../../drivers/container-names.js'
 import type { VirtualPort } from './rules.js'
@@ -21,7 +21,7 @@ export function taskRangeOf(node: string): NetworkBridge {
 }
 
 /** Counts the addresses in use, by namespace. `default` is undefined. */
-export class Shares {
+export class AddressShares {
   readonly #used = new Map<string | undefined, number>()
   #total = 0
 
@@ -54,7 +54,7 @@ export function targetOfPublished({ ports }: CatalogService, { protocol, port }:
 /** The bridge whose containers have this address. Undefined for a program of the host. */
 export function bridgeOfClient(client: string, bridges: readonly NetworkBridge[]): NetworkBridge | undefined {
   const address = parseSubnet(`${client}/32`)
-  return address && bridges.find(({ subnet }) => overlaps(subnet, address))
+  return address && bridges.find(({ subnet }) => subnetsOverlap(subnet, address))
 }
 
 /**

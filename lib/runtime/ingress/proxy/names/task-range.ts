@@ -9,16 +9,16 @@ import type { ProxyResponse } from '../../../../protocol/contract/peers/proxy.js
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 import { hasDevice, savedRules } from '../../../drivers/net-tools.js'
 import type { ProxyContext } from '../context.js'
-import type { Containers } from './containers.js'
-import { addDevice, removeDevice, sweep, uninstall } from './firewall.js'
+import type { LocalContainers } from './containers.js'
+import { addDevice, removeDevice, removeStaleBridgeRules, uninstallBridgeRules } from './firewall.js'
 import { isInstalled } from './rules.js'
-import { bridgeOfClient, Shares, sharesNetwork, targetOfPublished, taskRangeOf } from './task-range-rules.js'
+import { AddressShares, bridgeOfClient, sharesNetwork, targetOfPublished, taskRangeOf } from './task-range-rules.js'
 import { VirtualPorts } from './virtual-ports.js'
 
 export interface RangeDeps {
   readonly node: string
   readonly context: ProxyContext
-  readonly containers: Containers
+  readonly containers: LocalContainers
   /** The bridges of this node's containers. */
   bridges(): readonly NetworkBridge[]
   /** Asks for a call of `sync`. */
@@ -76,7 +76,7 @@ export class TaskRange {
       if (!wasInUse) await this.close().catch(() => undefined) // the first error is the cause
       throw error
     }
-    const shares = new Shares(Array.from(ports.book.owners.values(), (task) => this.#serviceOf(task)?.namespace))
+    const shares = new AddressShares(Array.from(ports.book.owners.values(), (task) => this.#serviceOf(task)?.namespace))
     let problem: string | undefined
     const addresses = tasks.map((task) => {
       const service = this.#serviceOf(task)
@@ -125,13 +125,13 @@ export class TaskRange {
     this.#isLeft = false
     if (!hasDevice(this.#bridge.device)) return
     await removeDevice(this.#bridge.device)
-    await uninstall(this.#bridge)
+    await uninstallBridgeRules(this.#bridge)
   }
 
   async #open(): Promise<VirtualPorts> {
     if (this.#ports !== undefined) return this.#ports
     const saved = await savedRules()
-    await sweep(saved)
+    await removeStaleBridgeRules(saved)
     this.#ports = new VirtualPorts(this.#bridge, saved, {
       ...this.#deps,
       serviceOf: (task) => this.#serviceOf(task),

@@ -6,19 +6,19 @@ import { namesOn } from '../../../discovery/index.js'
 import { dnsAddressOf, type NetworkBridge } from '../../../drivers/container-names.js'
 import type { ProxyContext } from '../context.js'
 import type { AddressBook } from './address-book.js'
-import { type Containers, isOn } from './containers.js'
+import { isOn, type LocalContainers } from './containers.js'
 import type { DirectPaths } from './direct-paths.js'
 import type { DnsServer } from './dns-server.js'
 import { isForwarding } from './firewall.js'
-import type { Redirects } from './redirects.js'
+import type { PortRedirects } from './redirects.js'
 import type { NetworkView } from './resolve-name.js'
 import { RoutedNames } from './routed-names.js'
-import type { DirectPort, Rules, VirtualPort } from './rules.js'
+import type { BridgeRules, DirectPort, VirtualPort } from './rules.js'
 import { rulesMax, VirtualPorts } from './virtual-ports.js'
 
 export interface NetworkDeps {
   readonly context: ProxyContext
-  readonly containers: Containers
+  readonly containers: LocalContainers
   readonly dns: DnsServer
   readonly direct: DirectPaths
   /** Asks for a call of `sync`. */
@@ -29,7 +29,7 @@ const protocols = ['tcp', 'udp'] as const
 
 export class VirtualNetwork implements NetworkView {
   readonly bridge: NetworkBridge
-  readonly redirects: Redirects
+  readonly redirects: PortRedirects
   names: NetworkView['names'] = new Map()
   readonly #deps: NetworkDeps
   readonly #book: AddressBook
@@ -118,7 +118,7 @@ export class VirtualNetwork implements NetworkView {
   }
 
   /** These addresses are assigned before any container asks, so that the first connection is direct too. */
-  async #direct(): Promise<Rules['direct']> {
+  async #direct(): Promise<BridgeRules['direct']> {
     const { bridge } = this
     if (this.#isProxyOnly || bridge.separatesContainers) return undefined
     const ports: DirectPort[] = []

@@ -6,12 +6,12 @@ import type { ProxyResponse } from '../../../../protocol/contract/peers/proxy.js
 import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../../drivers/container-names.js'
 import { savedRules } from '../../../drivers/net-tools.js'
 import type { ProxyContext, ProxyPart } from '../context.js'
-import type { Activity } from '../drain-rules.js'
+import type { ConnectionActivity } from '../drain-rules.js'
 import type { DirectConnections } from '../drains.js'
-import { Containers, isOn } from './containers.js'
+import { isOn, LocalContainers } from './containers.js'
 import { DirectPaths } from './direct-paths.js'
-import { DnsServer, type Resolution, type Zone } from './dns-server.js'
-import { deviceForm, sweep, uninstall } from './firewall.js'
+import { type DnsResolution, DnsServer, type DnsZone } from './dns-server.js'
+import { deviceForm, removeStaleBridgeRules, uninstallBridgeRules } from './firewall.js'
 import type { NetworkIsolation } from './isolation.js'
 import { resolveDnsName } from './resolve-name.js'
 import { isInstalled } from './rules.js'
@@ -26,7 +26,7 @@ const repairMs = 5_000
 export class VirtualNetworks implements ProxyPart, DirectConnections {
   readonly #context: ProxyContext
   readonly #isolation: NetworkIsolation
-  readonly #containers = new Containers()
+  readonly #containers = new LocalContainers()
   readonly #direct: DirectPaths
   readonly #range: TaskRange
   /** By device. */
@@ -106,7 +106,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     if (this.#direct.isWatched(task)) await this.settle()
   }
 
-  directActivityOf(task: string): Promise<Activity | undefined> {
+  directActivityOf(task: string): Promise<ConnectionActivity | undefined> {
     return this.#direct.activityOf(task)
   }
 
@@ -185,9 +185,9 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
 
   async #open(bridge: NetworkBridge): Promise<VirtualNetwork> {
     const [context, containers, saved] = [this.#context, this.#containers, await savedRules()]
-    await sweep(saved)
+    await removeStaleBridgeRules(saved)
     this.#isolation.check(saved)
-    const zone: Zone = {
+    const zone: DnsZone = {
       waitFor: (client) => containers.waitFor(client),
       resolve: (name, client) => this.#resolve(name, client, bridge),
     }
@@ -205,7 +205,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   }
 
   /** A client that skein did not start sees only the network on which it asks, and nothing on a shared bridge. */
-  #resolve(name: string, client: string, requested: NetworkBridge): Resolution {
+  #resolve(name: string, client: string, requested: NetworkBridge): DnsResolution {
     if (name === probeName) return { addresses: [dnsAddressOf(requested)], ttlSeconds: 0 }
     const task = this.#containers.at(client)
     if (task !== undefined && !isOn(task, requested)) return { forwardTo: [] }
@@ -223,7 +223,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
       this.#networks.delete(device)
       redirects.close()
       if (this.#isFrozen) continue
-      await uninstall(bridge)
+      await uninstallBridgeRules(bridge)
       await this.#syncIsolation()
     }
   }

@@ -3,21 +3,21 @@ import type { AddressInfo, Socket } from 'node:net'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { portByNumber } from '../../../discovery/index.js'
 import { dnsAddressOf, type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
-import { type Destination, destinationAt } from '../../destination.js'
+import { destinationAt, type ServiceDestination } from '../../destination.js'
 import type { ProxyContext } from '../context.js'
 import { forwardTcp } from '../forward-tcp.js'
 import { forwardUdp } from '../forward-udp.js'
-import { reset } from '../splice.js'
+import { resetConnection } from '../splice.js'
 import { AddressBook } from './address-book.js'
-import type { Containers } from './containers.js'
+import type { LocalContainers } from './containers.js'
 import type { DnsServer } from './dns-server.js'
 import { OriginalPorts } from './original-port.js'
-import { keyOf, type Listener, Redirects } from './redirects.js'
-import { type Match, readRules, type VirtualPort } from './rules.js'
+import { keyOf, PortRedirects, type RedirectListener } from './redirects.js'
+import { type PortMatch, readRules, type VirtualPort } from './rules.js'
 
 export interface PortsDeps {
   readonly context: ProxyContext
-  readonly containers: Containers
+  readonly containers: LocalContainers
   readonly dns?: DnsServer
   /** Asks for new rules. */
   changed(): void
@@ -38,7 +38,7 @@ export const rulesMax = 512
 
 export class VirtualPorts {
   readonly book: AddressBook
-  readonly redirects: Redirects
+  readonly redirects: PortRedirects
   /** An earlier proxy has served this range. */
   readonly isInherited: boolean
   readonly #bridge: NetworkBridge
@@ -53,7 +53,7 @@ export class VirtualPorts {
     this.#bridge = bridge
     this.#deps = deps
     this.book = new AddressBook(virtualRangeOf(bridge), owners)
-    this.redirects = new Redirects(bridge, deps.context.sockets, (listener, match) => this.#serve(listener, match))
+    this.redirects = new PortRedirects(bridge, deps.context.sockets, (listener, match) => this.#serve(listener, match))
     this.#used = new Map(ports.map((port) => [keyOf(port), port]))
     this.isInherited = ports.length > 0
   }
@@ -69,17 +69,17 @@ export class VirtualPorts {
     return this.#used.values()
   }
 
-  #serve(listener: Listener, match: Match): void {
+  #serve(listener: RedirectListener, match: PortMatch): void {
     const { context } = this.#deps
     const dns = 'port' in match && match.address === dnsAddressOf(this.#bridge) ? this.#deps.dns : undefined
     const at = listener.address() as AddressInfo
-    const destinationOf = async (address = '', port = 0): Promise<Destination | undefined> => {
+    const destinationOf = async (address = '', port = 0): Promise<ServiceDestination | undefined> => {
       const to = 'port' in match ? match : await this.#lookUp({ protocol: match.protocol, address, port }, at)
       return await this.#destinationOf(address, to)
     }
     const forward = async (client: Socket): Promise<void> => {
       const to = await destinationOf(client.remoteAddress, client.remotePort)
-      if (to === undefined) reset(client)
+      if (to === undefined) resetConnection(client)
       else forwardTcp(context, client, { ...to, carries: 'session' })
     }
     listener.on('error', () => context.counters.add('socket_errors'))
@@ -107,7 +107,7 @@ export class VirtualPorts {
     return undefined
   }
 
-  async #destinationOf(client: string, to: VirtualPort | undefined): Promise<Destination | undefined> {
+  async #destinationOf(client: string, to: VirtualPort | undefined): Promise<ServiceDestination | undefined> {
     const owner = (to && this.book.owners.get(to.address)) ?? ''
     const service = this.#deps.serviceOf(owner)
     if (to === undefined || service === undefined) {

@@ -1,6 +1,6 @@
 /** The frames of a tunnel: one byte of type, four of stream id, four of length, then the payload. */
 
-export const frame = {
+export const frameTypes = {
   /** Asks for a connection to a task. The payload is JSON. */
   open: 1,
   /** The task has accepted the connection. No data is sent before this frame, so a refused stream can be retried elsewhere. */

@@ -6,13 +6,13 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls, createServer } from 'node:tls'
 import { parseHostPort } from '../../../../base/host-port.js'
-import type { Ticket } from '../../tickets.js'
+import type { TunnelTicket } from '../../tickets.js'
 
 const handshakeMs = 5_000
 /** An external pre-shared key goes with SHA-256 (RFC 8446 §4.2.11). The empty `ca` saves parsing Node's bundled roots. */
 const tlsOptions = { minVersion: 'TLSv1.3' as const, ciphers: 'TLS_AES_128_GCM_SHA256', ca: [] }
 
-export async function dialTunnel(address: string, { id, key }: Ticket): Promise<Socket> {
+export async function dialTunnel(address: string, { id, key }: TunnelTicket): Promise<Socket> {
   const target = parseHostPort(address)
   if (target === undefined) throw new Error(`"${address}" is no address of a peer`)
   const socket = connect({ ...target, noDelay: true })
@@ -28,7 +28,7 @@ export async function dialTunnel(address: string, { id, key }: Ticket): Promise<
   })
 }
 
-export async function acceptTunnel(socket: Socket, { key }: Ticket): Promise<Socket> {
+export async function acceptTunnel(socket: Socket, { key }: TunnelTicket): Promise<Socket> {
   return await guarded(socket, async (signal) => {
     socket.setNoDelay(true).write(Uint8Array.of(1))
     if (key === undefined) return socket

@@ -1,6 +1,6 @@
 import { Duplex } from 'node:stream'
 import type { Protocol } from '../../../../model/traffic/port.js'
-import { frame, headerBytes, payloadBytesMax } from './frames.js'
+import { frameTypes, headerBytes, payloadBytesMax } from './frames.js'
 import { initialWindowBytes, type ReceiveWindow } from './window.js'
 
 type Done = (error?: Error | null) => void
@@ -26,11 +26,11 @@ export class TunnelStream extends Duplex {
 
   /** @throws {RangeError} if the other end breaks the protocol */
   receive(type: number, payload: Buffer): void {
-    if (type === frame.data) this.#receiveData(payload)
-    else if (type === frame.accept) this.emit('connect')
-    else if (type === frame.end) this.#receiveEnd()
-    else if (type === frame.credit) this.#receiveCredit(payload.readUInt32BE(0))
-    else if (type === frame.reset) {
+    if (type === frameTypes.data) this.#receiveData(payload)
+    else if (type === frameTypes.accept) this.emit('connect')
+    else if (type === frameTypes.end) this.#receiveEnd()
+    else if (type === frameTypes.credit) this.#receiveCredit(payload.readUInt32BE(0))
+    else if (type === frameTypes.reset) {
       this.#isReset = true
       this.destroy(new Error(payload.toString()))
     }
@@ -64,7 +64,7 @@ export class TunnelStream extends Duplex {
     if (!this.#window.isCreditDue) return
     const credit = Buffer.allocUnsafe(4)
     credit.writeUInt32BE(this.#window.takeCredit(performance.now()))
-    this.#send(frame.credit, credit)
+    this.#send(frameTypes.credit, credit)
   }
 
   override _write(chunk: Buffer, encoding: BufferEncoding, done: Done): void {
@@ -74,19 +74,20 @@ export class TunnelStream extends Duplex {
     }
     const piece = chunk.subarray(0, payloadBytesMax)
     this.#creditBytes -= headerBytes + piece.length
-    this.#send(frame.data, piece)
+    this.#send(frameTypes.data, piece)
     if (piece.length === chunk.length) done()
     else this._write(chunk.subarray(piece.length), encoding, done)
   }
 
   override _final(done: Done): void {
-    this.#send(frame.end)
+    this.#send(frameTypes.end)
     done()
   }
 
   override _destroy(error: Error | null, done: Done): void {
     const isComplete = this.readableEnded && this.writableFinished
-    if (!isComplete && !this.#isReset) this.#send(frame.reset, Buffer.from(error?.message.slice(0, 500) ?? 'connection reset'))
+    if (!isComplete && !this.#isReset)
+      this.#send(frameTypes.reset, Buffer.from(error?.message.slice(0, 500) ?? 'connection reset'))
     done(error)
   }
 }

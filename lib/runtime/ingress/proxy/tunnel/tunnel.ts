@@ -2,8 +2,8 @@ import { once } from 'node:events'
 import type { Duplex } from 'node:stream'
 import { boolean, natural, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import type { PortRef } from '../../../discovery/index.js'
-import type { Carries } from '../../destination.js'
-import { FrameReader, frame, headerOf } from './frames.js'
+import type { TrafficKind } from '../../destination.js'
+import { FrameReader, frameTypes, headerOf } from './frames.js'
 import { TunnelStream } from './stream.js'
 import { ReceiveWindow, TunnelPath } from './window.js'
 
@@ -11,7 +11,7 @@ export interface OpenRequest {
   readonly task: string
   readonly port: PortRef
   /** Nodes of releases before 0.5.0 do not send it. */
-  readonly carries?: Carries | undefined
+  readonly carries?: TrafficKind | undefined
   /** The opening node has no better task, and takes this one even if it is unhealthy. */
   readonly isLastResort: boolean
   /** See `Destination.isSibling`. Nodes of releases before 0.9.0 ignore it. */
@@ -19,12 +19,12 @@ export interface OpenRequest {
 }
 
 /** What a node announces about one of its tasks. */
-export type Notice = 'draining' | 'unhealthy' | 'closeStreams'
+export type TunnelNotice = 'draining' | 'unhealthy' | 'closeStreams'
 
 export interface TunnelUser {
   /** Connects `stream` to a task of this node. Calls `accept` before it writes, or destroys the stream with the reason. */
   serve(request: OpenRequest, stream: Duplex, accept: () => void): void
-  notice(task: string, notice: Notice): void
+  notice(task: string, notice: TunnelNotice): void
   /** The other end broke the protocol, and the tunnel closes. */
   malformed(): void
 }
@@ -81,12 +81,12 @@ export class Tunnel {
   open(request: OpenRequest): Duplex {
     do this.#nextId = (this.#nextId + 2) >>> 0
     while (this.#streams.has(this.#nextId))
-    this.#send(frame.open, this.#nextId, Buffer.from(JSON.stringify(request)))
+    this.#send(frameTypes.open, this.#nextId, Buffer.from(JSON.stringify(request)))
     return this.#add(this.#nextId, request.port)
   }
 
-  announce(task: string, notice: Notice): void {
-    this.#send(frame[notice], 0, Buffer.from(task))
+  announce(task: string, notice: TunnelNotice): void {
+    this.#send(frameTypes[notice], 0, Buffer.from(task))
   }
 
   /** Call once a second. */
@@ -111,7 +111,7 @@ export class Tunnel {
 
   #ping(): void {
     this.#path.pingSent(performance.now())
-    this.#send(frame.ping, 0)
+    this.#send(frameTypes.ping, 0)
   }
 
   #receivePong(): void {
@@ -133,12 +133,12 @@ export class Tunnel {
 
   /** Unknown types are ignored, so that a later release can add some. */
   #receive(type: number, id: number, payload: Buffer): void {
-    if (type === frame.open) this.#serve(id, payload)
-    else if (type === frame.ping) this.#send(frame.pong, 0)
-    else if (type === frame.pong) this.#receivePong()
-    else if (type === frame.draining) this.#user.notice(payload.toString(), 'draining')
-    else if (type === frame.unhealthy) this.#user.notice(payload.toString(), 'unhealthy')
-    else if (type === frame.closeStreams) this.#user.notice(payload.toString(), 'closeStreams')
+    if (type === frameTypes.open) this.#serve(id, payload)
+    else if (type === frameTypes.ping) this.#send(frameTypes.pong, 0)
+    else if (type === frameTypes.pong) this.#receivePong()
+    else if (type === frameTypes.draining) this.#user.notice(payload.toString(), 'draining')
+    else if (type === frameTypes.unhealthy) this.#user.notice(payload.toString(), 'unhealthy')
+    else if (type === frameTypes.closeStreams) this.#user.notice(payload.toString(), 'closeStreams')
     else this.#streams.get(id)?.receive(type, payload)
   }
 
@@ -147,7 +147,7 @@ export class Tunnel {
     const request = readOpen(JSON.parse(payload.toString()), 'open')
     const stream = this.#add(id, request.port)
     if (this.#streams.size > streamsMax) stream.destroy(new Error(`the tunnel has ${streamsMax} connections already`))
-    else this.#user.serve(request, stream, () => this.#send(frame.accept, id))
+    else this.#user.serve(request, stream, () => this.#send(frameTypes.accept, id))
   }
 
   /** All frames of one turn of the event loop leave in one write. */

@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net'
-import type { Ticket } from '../../tickets.js'
-import { ignore, spliceOnConnect } from '../splice.js'
+import type { TunnelTicket } from '../../tickets.js'
+import { ignoreError, spliceOnConnect } from '../splice.js'
 import { acceptTunnel, dialTunnel } from './handshake.js'
-import { type Notice, Tunnel, type TunnelUser } from './tunnel.js'
+import { Tunnel, type TunnelNotice, type TunnelUser } from './tunnel.js'
 
 export interface TunnelsDeps {
-  fetchTicket(node: string, address: string): Promise<Ticket>
+  fetchTicket(node: string, address: string): Promise<TunnelTicket>
   userFor(node: string): TunnelUser
   /** Whether the failure detector suspects the node. */
   isSilent(node: string): boolean
@@ -24,7 +24,7 @@ const unansweredMax = { silent: 2, alive: 10 }
 const redialMs = 250
 
 /** The tunnels of one node. They are dialled on first use, and stay until the other node is gone. */
-export class Tunnels {
+export class TunnelPool {
   readonly #deps: TunnelsDeps
   /** Two nodes that dial each other at the same moment have two tunnels. The newest is last. */
   readonly #open = new Map<string, readonly Tunnel[]>()
@@ -76,7 +76,7 @@ export class Tunnels {
       if (onward === undefined) stream.destroy(new Error('the connection between the nodes was lost'))
       else spliceOnConnect(stream, onward, accept)
     }
-    const tunnel = new Tunnel(socket, 'listener', { serve, notice: ignore, malformed: ignore })
+    const tunnel = new Tunnel(socket, 'listener', { serve, notice: ignoreError, malformed: ignoreError })
     this.#offered.set(node, tunnel)
     socket.once('close', () => this.#offered.get(node) === tunnel && this.#offered.delete(node))
   }
@@ -85,11 +85,11 @@ export class Tunnels {
     return this.#detours.has(node)
   }
 
-  async accept(node: string, ticket: Ticket, socket: Socket): Promise<void> {
+  async accept(node: string, ticket: TunnelTicket, socket: Socket): Promise<void> {
     this.#add(node, await acceptTunnel(socket, ticket), 'listener')
   }
 
-  announce(task: string, notice: Notice): void {
+  announce(task: string, notice: TunnelNotice): void {
     for (const tunnel of [...this.#open.values()].flat()) tunnel.announce(task, notice)
   }
 

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { resolveServiceSpec } from '../../../../../lib/model/spec/resolve-service.js'
-import type { Retention } from '../../../../../lib/model/stacks/container-reuse.js'
+import type { ContainerRetention } from '../../../../../lib/model/stacks/container-reuse.js'
 import { stackLabel } from '../../../../../lib/model/stacks/stack-label.js'
-import { type ContainerSetting, containerName, createBody } from '../../../../../lib/runtime/drivers/docker/create-body.js'
+import { type ContainerSetup, containerName, createBody } from '../../../../../lib/runtime/drivers/docker/create-body.js'
 import type { Engine } from '../../../../../lib/runtime/drivers/docker/engine.js'
 import { RetainedContainers } from '../../../../../lib/runtime/drivers/docker/reuse/retained-containers.js'
 import type { Assigned } from '../../../../../lib/runtime/drivers/driver.js'
@@ -23,10 +23,10 @@ const taskOf = (n: number): Assigned => ({
   configs: new Map(),
 })
 const nameOf = (n: number): string => containerName(taskOf(n))
-const setting = { node: 'n', mounts: [], log: {} } as unknown as ContainerSetting
+const setting = { node: 'n', mounts: [], log: {} } as unknown as ContainerSetup
 
 /** @param wanted The tasks that are meant to run. */
-function listOf(wanted: readonly number[], more: Partial<Retention> = {}) {
+function listOf(wanted: readonly number[], more: Partial<ContainerRetention> = {}) {
   const tasks = wanted.map((n) => ({ id: taskOf(n).id, key: more.keys?.[0] ?? 'k', createdAtMs: n, isMeantToRun: true }))
   return { set: [{ service, keys: ['k'], slots: [{ slot: 1, tasks }], changedAtMs: 0, ...more }], drop: [] }
 }
@@ -66,7 +66,7 @@ function hostOf(t: Test) {
       for (const each of containers.values()) if (each.runs.at(-1) === n) Object.assign(each, { Running: false, ExitCode })
       await retained.release(taskOf(n).id, 'exited')
     }
-    const run = (n: number, more?: Partial<Retention>): Promise<void> => {
+    const run = (n: number, more?: Partial<ContainerRetention>): Promise<void> => {
       retained.retain(listOf([n], more), 'incremental')
       return start(n)
     }

@@ -3,9 +3,15 @@ import { resolveServiceSpec } from '../../../../../lib/model/spec/resolve-servic
 import { resolvedTaskFields } from '../../../../../lib/model/spec/resolved-fields.js'
 import type { ServiceSpec } from '../../../../../lib/model/spec/service.js'
 import type { FieldMetadata } from '../../../../../lib/model/spec/spec-field.js'
-import { containerKeyOf, type Retention, reuseLabel } from '../../../../../lib/model/stacks/container-reuse.js'
+import { type ContainerRetention, containerKeyOf, reuseLabel } from '../../../../../lib/model/stacks/container-reuse.js'
 import type { ContainerRecord } from '../../../../../lib/runtime/drivers/docker/reuse/records.js'
-import { decideRemoval, historyAfter, noRuns, type Run, startOf } from '../../../../../lib/runtime/drivers/docker/reuse/rules.js'
+import {
+  type ContainerRun,
+  decideRemoval,
+  historyAfter,
+  noRuns,
+  startOf,
+} from '../../../../../lib/runtime/drivers/docker/reuse/rules.js'
 
 const service = 'aaaaaaaaaaaa'
 const record: ContainerRecord = { name: 'db', service, slot: 1, key: 'k', task: `${service}.1.5`, taskAtMs: 100 }
@@ -43,7 +49,7 @@ t.test('every field of the key replaces tasks, so the key of a running container
 })
 
 t.test('a container is removed only on evidence', async (t) => {
-  const listed: Retention = { service, keys: ['k'], slots: [{ slot: 1, tasks: [] }], changedAtMs: 50 }
+  const listed: ContainerRetention = { service, keys: ['k'], slots: [{ slot: 1, tasks: [] }], changedAtMs: 50 }
   const ran = (node: string, generation: number) => ({ slots: [{ slot: 1, tasks: [], lastRun: { node, generation } }] })
   for (const [name, change, isFirst, decision] of [
     ['listed', {}, true, 'keep'],
@@ -68,8 +74,8 @@ t.test('a container is removed only on evidence', async (t) => {
 })
 
 t.test('only short runs that end by themselves count as failures', async (t) => {
-  const exit = (exitCode: number, lastedMs = 100): Run => ({ ending: 'exited', exitCode, lastedMs })
-  const table: readonly [string, Run[], number][] = [
+  const exit = (exitCode: number, lastedMs = 100): ContainerRun => ({ ending: 'exited', exitCode, lastedMs })
+  const table: readonly [string, ContainerRun[], number][] = [
     ['a stale PID file', [exit(137), exit(1), exit(1)], 2],
     ['the same, with exit code 0', [exit(137), exit(0), exit(0)], 2],
     ['killed again and again', [exit(137), exit(137), exit(143)], 0],

@@ -1,6 +1,6 @@
 /** One row of a log. Whatever a task wrote becomes text nodes only. */
 import { useMemo, useState } from 'preact/hooks'
-import { type Field, isInline, type JsonLine, jsonLine, levelText } from '../../../../../model/tasks/log-text.js'
+import { isInline, type JsonLine, jsonLine, type LogField, levelText } from '../../../../../model/tasks/log-text.js'
 import { markOf, toneOfLevel } from '../../log-view.js'
 import type { LogRow } from '../../protocol.js'
 import { hueOfTask } from '../../summary.js'
@@ -51,7 +51,7 @@ export function Line(props: { row: LogRow; check: LineLook; isTrace: boolean; is
 function Json({ json: { level, message, fields }, text, check }: { json: JsonLine; text: string; check: LineLook }) {
   const [isRaw, setRaw] = useState(false)
   const { grep } = check.search
-  const searchFor = (field: Field): string =>
+  const searchFor = (field: LogField): string =>
     check.hrefOf({ ...check.search, at: '', line: '', grep: field.join('=').slice(0, 256) })
   const traces = fields.filter(([, value]) => value.includes('\n')).slice(0, displayedMax.fields)
   const short = fields.filter(isInline)

@@ -2,9 +2,9 @@
 import { isIP } from 'node:net'
 import { addressMatcher } from '../../../../../model/traffic/address-ranges.js'
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
-import type { Step } from '../request-context.js'
+import type { RouteStep } from '../request-context.js'
 
-export function addressLists({ allow, deny }: RouteOptions): Step | undefined {
+export function addressLists({ allow, deny }: RouteOptions): RouteStep | undefined {
   if (allow === undefined && deny === undefined) return undefined
   const [isAllowed, isDenied] = [allow && addressMatcher(allow), addressMatcher(deny ?? [])]
   return (request) => {

@@ -2,9 +2,9 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import { messageOf } from '../../../../../base/errors.js'
 import type { CatalogService } from '../../../../../model/traffic/catalog.js'
-import { readUsers, type Users } from '../../../../../model/traffic/htpasswd.js'
+import { type HtpasswdUsers, readUsers } from '../../../../../model/traffic/htpasswd.js'
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
-import { type RequestContext, type Step, setHeader } from '../request-context.js'
+import { type RequestContext, type RouteStep, setHeader } from '../request-context.js'
 import { replaceHeader } from './headers.js'
 import { passwordChecks } from './password-checks.js'
 
@@ -13,9 +13,9 @@ const credentialsForm = /^basic +([+/a-z\d]{1,1024}={0,2})$/i
 /** Accepted credentials that a route remembers, so that only a client's first request pays for a slow hash. */
 const rememberedMax = 1_024
 /** Many routes may name one long list. */
-const read = new WeakMap<object, Pick<Users, 'hashes'>>()
+const read = new WeakMap<object, Pick<HtpasswdUsers, 'hashes'>>()
 
-export function basicAuth({ basicAuth: options }: RouteOptions, service: CatalogService): Step | undefined {
+export function basicAuth({ basicAuth: options }: RouteOptions, service: CatalogService): RouteStep | undefined {
   if (options === undefined) return undefined
   const { secret, realm = 'restricted', userHeader, removeHeader } = options
   const users = service.users?.find((each) => each.secret === secret) ?? { text: '' }

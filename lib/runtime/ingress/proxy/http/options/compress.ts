@@ -1,7 +1,7 @@
 /** Compresses responses. zlib works on the thread pool, and each piece is flushed so that a streamed response does not wait. */
 import { constants, createBrotliCompress, createGzip } from 'node:zlib'
 import type { Compression, RouteOptions } from '../../../../../model/traffic/route-options.js'
-import { headerOf, type PendingResponse, type Step, setHeader } from '../request-context.js'
+import { headerOf, type PendingResponse, type RouteStep, setHeader } from '../request-context.js'
 import { addVary, valuesOf } from './headers.js'
 
 /** Brotli's defaults suit files that are compressed once. These cost about as much time and memory as gzip. */
@@ -16,7 +16,7 @@ const streams = /^(?:text\/event-stream|application\/grpc)/
 /** These describe the bytes before compression. */
 const outdated = ['Content-Length', 'Accept-Ranges', 'Content-MD5', 'Digest', 'Content-Digest', 'Repr-Digest']
 
-export function compress({ compress: options }: RouteOptions): Step | undefined {
+export function compress({ compress: options }: RouteOptions): RouteStep | undefined {
   if (!options) return undefined
   const settings = options === true ? {} : options
   return (request) =>

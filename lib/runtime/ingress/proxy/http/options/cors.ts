@@ -1,9 +1,9 @@
 /** Answers preflight requests, and marks the responses that pages of other origins may read (Fetch standard, §3.3). */
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
-import { type Step, setHeader } from '../request-context.js'
+import { type RouteStep, setHeader } from '../request-context.js'
 import { addVary } from './headers.js'
 
-export function cors({ cors: options }: RouteOptions): Step | undefined {
+export function cors({ cors: options }: RouteOptions): RouteStep | undefined {
   if (options === undefined) return undefined
   const { origins, methods = [], headers: names = [], expose = [], credentials, maxAgeMs } = options
   const preflight = [

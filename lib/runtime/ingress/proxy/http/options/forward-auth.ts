@@ -12,7 +12,7 @@ import { type ForwardAuth, isOutside, type RouteOptions } from '../../../../../m
 import { type Catalog, namesOn, portByNumber } from '../../../../discovery/index.js'
 import { destinationAt } from '../../../destination.js'
 import type { ProxyContext } from '../../context.js'
-import type { RequestContext, Step } from '../request-context.js'
+import type { RequestContext, RouteStep } from '../request-context.js'
 import { replaceHeader, valuesOf } from './headers.js'
 
 type Deps = Pick<ProxyContext, 'catalog' | 'dialer'>
@@ -35,7 +35,7 @@ const ofProxy = /^(?:x-forwarded-(?:for|proto|host|port|prefix)|x-real-ip|x-requ
 
 let trusted: ReturnType<typeof extraTrust> | undefined
 
-export function forwardAuth({ forwardAuth: settings }: RouteOptions, service: CatalogService, deps: Deps): Step | undefined {
+export function forwardAuth({ forwardAuth: settings }: RouteOptions, service: CatalogService, deps: Deps): RouteStep | undefined {
   if (settings === undefined) return undefined
   const url = new URL(settings.url)
   return async (request) => {

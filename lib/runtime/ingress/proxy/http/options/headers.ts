@@ -1,6 +1,6 @@
 /** Sets and removes headers of the request and of the response. */
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
-import { type Step, setHeader } from '../request-context.js'
+import { type RouteStep, setHeader } from '../request-context.js'
 
 /** Runs once the task is chosen, because the headers are those of its version. */
 export function setRequestHeaders(
@@ -14,7 +14,7 @@ export function setRequestHeaders(
     if (!ofGuards.includes(plainName(name))) replaceHeader(headers, name, value === '' ? [] : [value])
 }
 
-export function responseHeaders({ responseHeaders: options }: RouteOptions): Step | undefined {
+export function responseHeaders({ responseHeaders: options }: RouteOptions): RouteStep | undefined {
   if (options === undefined) return undefined
   const changes = Object.entries(options)
   return (request) =>

@@ -5,12 +5,12 @@
 import { hostPatterns, type ResolvedRoute, RouteIndex, sharesHost } from '../../../../../model/traffic/http-route.js'
 import { guardsOf } from '../../../../../model/traffic/route-guards.js'
 import { hasLogin, isGuarded } from '../../../../../model/traffic/route-options.js'
-import type { Step } from '../request-context.js'
+import type { RouteStep } from '../request-context.js'
 import { replaceHeader } from './headers.js'
 
 interface Guarded {
   readonly route: ResolvedRoute
-  readonly guards: readonly Step[]
+  readonly guards: readonly RouteStep[]
 }
 
 /** Some frameworks take the path from these headers. */
@@ -18,7 +18,7 @@ const pathHeaders = ['X-Original-URL', 'X-Rewrite-URL']
 /** Each server on the way may decode the path once. */
 const decodingsMax = 3
 
-export function otherSpellings(own: ResolvedRoute, all: readonly Guarded[]): Step | undefined {
+export function otherSpellings(own: ResolvedRoute, all: readonly Guarded[]): RouteStep | undefined {
   const others = all
     .filter(({ route, guards }) => route !== own && guards.length > 0 && sharesHost(route.host, own.host))
     .map((each) => ({ ...each, prefix: loosePath(each.route.path) ?? '' }))

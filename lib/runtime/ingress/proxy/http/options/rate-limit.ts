@@ -4,16 +4,16 @@ import { namespaceOf } from '../../../../../model/tenants/namespace.js'
 import type { CatalogService } from '../../../../../model/traffic/catalog.js'
 import { type ResolvedRoute, routeKey } from '../../../../../model/traffic/http-route.js'
 import { resolveRateLimit } from '../../../../../model/traffic/route-options.js'
-import type { Counters } from '../../counters.js'
-import type { Step } from '../request-context.js'
+import type { IngressCounters } from '../../counters.js'
+import type { RouteStep } from '../request-context.js'
 import { clientOf, RateBuckets } from './rate-buckets.js'
 
 /** Keeps the counts of all routes. Steps cannot, because each change of a service makes them anew. */
 export class RateLimits {
-  readonly #counters: Counters
+  readonly #counters: IngressCounters
   readonly #buckets = new Map<string, RateBuckets>()
 
-  constructor(counters: Counters) {
+  constructor(counters: IngressCounters) {
     this.#counters = counters
   }
 
@@ -24,7 +24,7 @@ export class RateLimits {
     for (const key of this.#buckets.keys()) if (!keys.has(key)) this.#buckets.delete(key)
   }
 
-  stepOf(route: ResolvedRoute, service: CatalogService): Step | undefined {
+  stepOf(route: ResolvedRoute, service: CatalogService): RouteStep | undefined {
     if (route.rateLimit === undefined) return undefined
     const key = keyOf(route, service)
     const buckets = this.#buckets.get(key) ?? new RateBuckets(resolveRateLimit(route.rateLimit))

@@ -1,8 +1,8 @@
 /** Sends the client to another host, with the same path and query. */
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
-import type { Step } from '../request-context.js'
+import type { RouteStep } from '../request-context.js'
 
-export function redirect({ redirectTo: to }: RouteOptions): Step | undefined {
+export function redirect({ redirectTo: to }: RouteOptions): RouteStep | undefined {
   if (to === undefined) return undefined
   const base = to.includes('://') ? to.replace(/\/+$/, '') : undefined
   const hasPort = /:\d+$/.test(to)

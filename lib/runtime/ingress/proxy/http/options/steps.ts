@@ -2,7 +2,7 @@
 import type { CatalogService } from '../../../../../model/traffic/catalog.js'
 import type { ResolvedRoute } from '../../../../../model/traffic/http-route.js'
 import type { ProxyContext } from '../../context.js'
-import type { Step } from '../request-context.js'
+import type { RouteStep } from '../request-context.js'
 import { addressLists } from './address-lists.js'
 import { basicAuth } from './basic-auth.js'
 import { compress } from './compress.js'
@@ -17,14 +17,14 @@ import { sticky } from './sticky.js'
 import { timeouts } from './timeouts.js'
 
 /** A service's entry is replaced when it changes. Until then its steps stay, with the passwords that they have checked. */
-const made = new WeakMap<CatalogService, readonly (readonly Step[])[]>()
+const made = new WeakMap<CatalogService, readonly (readonly RouteStep[])[]>()
 
 /** In the order of the service's routes. */
 export function stepsOf(
   service: CatalogService,
   context: Pick<ProxyContext, 'catalog' | 'dialer'>,
   rateLimits: RateLimits,
-): readonly (readonly Step[])[] {
+): readonly (readonly RouteStep[])[] {
   const known = made.get(service)
   if (known !== undefined) return known
   const guarded = (service.routes ?? []).map((route: ResolvedRoute) => {

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import type { CatalogService, CatalogTask } from '../../../../../model/traffic/catalog.js'
 import type { RouteOptions, StickyCookie } from '../../../../../model/traffic/route-options.js'
 import type { Catalog } from '../../../../discovery/index.js'
-import type { Step } from '../request-context.js'
+import type { RouteStep } from '../request-context.js'
 
 /** The catalog returns the same list until a task changes. */
 const byDigest = new WeakMap<readonly CatalogTask[], ReadonlyMap<string, string>>()
@@ -14,7 +14,7 @@ export function sticky(
   { sticky: options }: RouteOptions,
   { id }: CatalogService,
   catalog: Pick<Catalog, 'ready'>,
-): Step | undefined {
+): RouteStep | undefined {
   if (!options) return undefined
   const settings: StickyCookie = options === true ? {} : options
   const { cookie: name = `skein-${digestOf(id).slice(0, 8)}`, maxAgeMs, httpOnly = true, sameSite, domain, secure } = settings

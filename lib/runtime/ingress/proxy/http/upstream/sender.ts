@@ -3,22 +3,22 @@ import type { Duplex, Writable } from 'node:stream'
 import type { RequestContext } from '../request-context.js'
 
 /** `refused`: the task has certainly not handled the request. `closed`: the connection ended before a response. */
-export type Failure = 'refused' | 'closed' | 'broken'
+export type UpstreamFailure = 'refused' | 'closed' | 'broken'
 
 /** Headers and trailers are names and values in turn. */
-export interface Receiver {
+export interface ResponseReceiver {
   onInterim(status: number, message: string, headers: readonly string[]): void
   onHead(status: number, message: string | undefined, headers: readonly string[]): void
-  /** False asks for a pause until `Sending.resume`. */
+  /** False asks for a pause until `UpstreamRequest.resume`. */
   onData(chunk: Buffer): boolean
   onEnd(trailers: readonly string[]): void
   onUpgrade(message: string, headers: string[], rest: Buffer): void
   /** The connection can take another request. */
   onIdle(): void
-  onError(error: Error, kind: Failure): void
+  onError(error: Error, kind: UpstreamFailure): void
 }
 
-export interface Sending {
+export interface UpstreamRequest {
   /** Takes the request's body, if it has one. */
   readonly body?: Writable
   endBody?(trailers: readonly string[]): void
@@ -26,4 +26,8 @@ export interface Sending {
 }
 
 /** Returns undefined if the connection is closing, and nothing was sent. */
-export type Sender = (connection: Duplex, request: RequestContext, receiver: Receiver) => Sending | undefined
+export type UpstreamSender = (
+  connection: Duplex,
+  request: RequestContext,
+  receiver: ResponseReceiver,
+) => UpstreamRequest | undefined

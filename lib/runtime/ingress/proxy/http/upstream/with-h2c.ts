@@ -4,18 +4,18 @@
  */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type OutgoingHttpHeaders } from 'node:http2'
 import type { Duplex } from 'node:stream'
-import { discard, ignore } from '../../splice.js'
+import { destroyStream, ignoreError } from '../../splice.js'
 import { fieldsOf, listOf } from '../http2-fields.js'
 import { httpLimits } from '../limits.js'
 import { expectsContinue } from '../messages.js'
-import type { Failure, Sender } from './sender.js'
+import type { UpstreamFailure, UpstreamSender } from './sender.js'
 
 /** Unread bytes of a response. */
 const windowBytes = 256 * 1024
 
 const sessions = new WeakMap<Duplex, ClientHttp2Session>()
 
-export const sendWithH2c: Sender = (connection, { method, path, headers, downstream }, receiver) => {
+export const sendWithH2c: UpstreamSender = (connection, { method, path, headers, downstream }, receiver) => {
   const session = sessions.get(connection) ?? sessionOn(connection)
   if (session.closed || session.destroyed) return undefined
   const { head, body } = downstream
@@ -41,7 +41,7 @@ export const sendWithH2c: Sender = (connection, { method, path, headers, downstr
   const cut = (): void => fail(new Error(`the task ended the stream early, with code ${stream.rstCode}`))
   // Node would discard what a closed stream has buffered for a slow client.
   const hangUp = (): unknown => stream.closed || connection.destroy()
-  connection.off('end', discard).on('end', hangUp)
+  connection.off('end', destroyStream).on('end', hangUp)
   stream.on('headers', (interim) => receiver.onInterim(Number(interim[':status']), '', listOf(interim)))
   stream.on('response', (response) => {
     const status = Number(response[':status'])
@@ -65,7 +65,7 @@ export const sendWithH2c: Sender = (connection, { method, path, headers, downstr
     receiver.onEnd(received)
   })
   stream.on('error', fail).on('close', () => {
-    connection.off('end', hangUp).on('end', discard)
+    connection.off('end', hangUp).on('end', destroyStream)
     if (!isComplete) cut()
     else if (isSent && !session.closed && !session.destroyed) receiver.onIdle()
   })
@@ -80,7 +80,7 @@ export const sendWithH2c: Sender = (connection, { method, path, headers, downstr
 }
 
 /** Returns a function that tells how the stream has failed. RFC 9113 §8.7 names the two ways to refuse a stream unread. */
-function watchFailure(session: ClientHttp2Session, stream: ClientHttp2Stream): () => Failure {
+function watchFailure(session: ClientHttp2Session, stream: ClientHttp2Stream): () => UpstreamFailure {
   let goaway: { readonly code: number; readonly lastId: number } | undefined
   let hasResponse = false
   const onGoaway = (code: number, lastId: number): unknown => (goaway = { code, lastId })
@@ -106,7 +106,7 @@ function sessionOn(connection: Duplex): ClientHttp2Session {
     maxHeaderListPairs: httpLimits.responseHeadBytes / 32,
   })
   session.on('connect', () => session.destroyed || session.setLocalWindowSize(windowBytes))
-  session.on('error', ignore).on('close', () => connection.destroy())
+  session.on('error', ignoreError).on('close', () => connection.destroy())
   sessions.set(connection, session)
   return session
 }

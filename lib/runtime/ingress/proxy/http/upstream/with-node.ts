@@ -1,16 +1,16 @@
 /** Sends any request over HTTP/1.1, also with what undici lacks: `Expect: 100-continue` and the trailers of a request. */
 import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http'
 import type { Socket } from 'node:net'
-import { discard } from '../../splice.js'
+import { destroyStream } from '../../splice.js'
 import { httpLimits } from '../limits.js'
 import { connectionHeaders, expectsContinue, pairsOf } from '../messages.js'
-import type { Sender } from './sender.js'
+import type { UpstreamSender } from './sender.js'
 
-export const sendWithNode: Sender = (connection, { method, path, headers, downstream }, receiver) => {
+export const sendWithNode: UpstreamSender = (connection, { method, path, headers, downstream }, receiver) => {
   let reply: IncomingMessage | undefined
   // Node sends a head with `Expect` at once and names no encoding. UTF-8 would change the bytes of the headers.
   if (expectsContinue(downstream.head)) connection.setDefaultEncoding('latin1')
-  connection.off('data', discard).off('end', discard)
+  connection.off('data', destroyStream).off('end', destroyStream)
   const outgoing = request({
     method,
     path,
@@ -19,7 +19,7 @@ export const sendWithNode: Sender = (connection, { method, path, headers, downst
     createConnection: () => connection as Socket,
   })
   connection.once('free', () => {
-    connection.on('data', discard).on('end', discard).resume()
+    connection.on('data', destroyStream).on('end', destroyStream).resume()
     receiver.onIdle()
   })
   outgoing.shouldKeepAlive = true // without an agent, Node would close the connection instead of emitting `free`

@@ -3,15 +3,15 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import Client from 'undici/lib/dispatcher/client.js'
-import { ignore } from '../../splice.js'
+import { ignoreError } from '../../splice.js'
 import { httpLimits } from '../limits.js'
 import { headerOf } from '../messages.js'
 import { ContinueFilter } from './continue-filter.js'
-import type { Receiver, Sender, Sending } from './sender.js'
+import type { ResponseReceiver, UpstreamRequest, UpstreamSender } from './sender.js'
 
 const clients = new WeakMap<Duplex, { readonly client: Client; readonly filter: ContinueFilter }>()
 
-export const sendWithUndici: Sender = (connection, { method, path, headers, downstream }, receiver) => {
+export const sendWithUndici: UpstreamSender = (connection, { method, path, headers, downstream }, receiver) => {
   const handler = new Handler(connection, receiver)
   const { client, filter } = clients.get(connection) ?? clientOn(connection)
   // Without a size, Node 26 returns only the first chunk.
@@ -26,8 +26,14 @@ export const sendWithUndici: Sender = (connection, { method, path, headers, down
 
 /** undici reads its parser from disk for the first request. A proxy that outlives its peer may by then find the file replaced. */
 export function loadParser(): void {
-  const connection: Duplex = new Duplex({ read: ignore, write: () => connection.destroy() })
-  const handler = { onConnect: ignore, onHeaders: () => true, onData: () => true, onComplete: ignore, onError: ignore }
+  const connection: Duplex = new Duplex({ read: ignoreError, write: () => connection.destroy() })
+  const handler = {
+    onConnect: ignoreError,
+    onHeaders: () => true,
+    onData: () => true,
+    onComplete: ignoreError,
+    onError: ignoreError,
+  }
   clientOn(connection).client.dispatch({ method: 'GET', path: '/' }, handler)
 }
 
@@ -53,14 +59,14 @@ function clientOn(connection: Duplex) {
   return { client, filter }
 }
 
-class Handler implements Dispatcher.DispatchHandler, Sending {
+class Handler implements Dispatcher.DispatchHandler, UpstreamRequest {
   resume = (): void => undefined
   readonly #connection: Duplex
-  readonly #receiver: Receiver
+  readonly #receiver: ResponseReceiver
   /** NaN for a body without a length. */
   #bytesLeft = Number.NaN
 
-  constructor(connection: Duplex, receiver: Receiver) {
+  constructor(connection: Duplex, receiver: ResponseReceiver) {
     this.#connection = connection
     this.#receiver = receiver
   }

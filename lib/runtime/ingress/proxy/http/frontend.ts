@@ -2,24 +2,24 @@
 import { createServer, IncomingMessage, type Server, ServerResponse, STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
 import { createServer as createTlsServer, type SecureContext, type TLSSocket, type Server as TlsServer } from 'node:tls'
-import type { Counters } from '../counters.js'
+import type { IngressCounters } from '../counters.js'
 import { beginsWith, peek } from '../peek.js'
 import { parseProxyHeader, plainAddress } from '../proxy-protocol.js'
-import { ignore } from '../splice.js'
+import { ignoreError } from '../splice.js'
 import { type Downstream, Http1Downstream } from './downstream.js'
 import { Http2Client } from './http2-client.js'
 import { httpLimits } from './limits.js'
-import { type Origin, wantsUpgrade } from './messages.js'
+import { type RequestOrigin, wantsUpgrade } from './messages.js'
 
 export interface FrontDeps {
-  readonly counters: Counters
+  readonly counters: IngressCounters
   certificateFor(host: string): SecureContext | undefined
   /** The PEM text for a client that sends no server name, and has reached this local address. */
   certificateAt(address: string): string | undefined
   /** @param host The client's server name, or else the local address that it has reached. */
   offersHttp2(host: string): boolean
   isTrusted(address: string): boolean
-  serve(downstream: Downstream, origin: Origin): void
+  serve(downstream: Downstream, origin: RequestOrigin): void
 }
 
 /** How a client with prior knowledge begins HTTP/2 without TLS (RFC 9113 §3.4). */
@@ -39,12 +39,12 @@ class Request extends IncomingMessage {
 }
 
 interface Client {
-  readonly origin: Origin
+  readonly origin: RequestOrigin
   readonly open: Set<ServerResponse>
   latest?: IncomingMessage
 }
 
-export class Front {
+export class HttpFrontend {
   readonly #deps: FrontDeps
   readonly #limits: typeof httpLimits
   readonly #http: Server
@@ -55,7 +55,7 @@ export class Front {
   /** Clients whose protocol is not known yet. */
   readonly #silent = new Set<Socket>()
   /** What PROXY headers have said about clients in their TLS handshake, by `keyOf`. */
-  readonly #proxied = new Map<string, Origin>()
+  readonly #proxied = new Map<string, RequestOrigin>()
   #isFinishing = false
   #isRetired = false
 
@@ -65,7 +65,7 @@ export class Front {
     this.#http = this.#httpServer()
   }
 
-  async accept(socket: Socket, scheme: Origin['scheme']): Promise<void> {
+  async accept(socket: Socket, scheme: RequestOrigin['scheme']): Promise<void> {
     // A client that has reset its connection has no address. HAProxy's health check does so, right after its PROXY header.
     if (socket.remoteAddress === undefined) return void socket.destroy()
     const direct = this.#originOf(socket, scheme)
@@ -110,13 +110,13 @@ export class Front {
     for (const { open } of this.#clients.values()) for (const response of open) response.shouldKeepAlive = false
   }
 
-  #originOf({ remoteAddress = '', localPort = 0 }: Socket, scheme: Origin['scheme']): Origin {
+  #originOf({ remoteAddress = '', localPort = 0 }: Socket, scheme: RequestOrigin['scheme']): RequestOrigin {
     const address = plainAddress(remoteAddress)
     return { scheme, address, localPort, isTrusted: this.#deps.isTrusted(address) }
   }
 
   /** The header is optional. Undefined if the client was dropped. */
-  async #readProxyHeader(socket: Socket, direct: Origin): Promise<Origin | undefined> {
+  async #readProxyHeader(socket: Socket, direct: RequestOrigin): Promise<RequestOrigin | undefined> {
     const header = await this.#peek(socket, parseProxyHeader)
     if (header === 'absent') return direct
     if (header === 'malformed') this.#deps.counters.add('malformed_proxy_headers')
@@ -138,7 +138,7 @@ export class Front {
     return void socket.destroy()
   }
 
-  #speakHttp2(socket: Socket, origin: Origin): void {
+  #speakHttp2(socket: Socket, origin: RequestOrigin): void {
     const { counters } = this.#deps
     const serve = (downstream: Downstream): void => {
       this.#deps.serve(downstream, origin)
@@ -193,7 +193,7 @@ export class Front {
         done(context === undefined && pem !== undefined ? new Error(`no certificate for ${host}`) : null, context)
       },
     })
-    server.on('secureConnection', (socket) => this.#secured(socket.on('error', ignore)))
+    server.on('secureConnection', (socket) => this.#secured(socket.on('error', ignoreError)))
     return server.on('tlsClientError', ({ code }: NodeJS.ErrnoException, socket) => {
       // A balancer's health check connects, and leaves without a handshake.
       const isCheck = code === 'ECONNRESET' && !(socket as { servername?: unknown }).servername
@@ -210,7 +210,7 @@ export class Front {
     else this.#speakHttp2(socket, { ...origin, ...(typeof servername === 'string' && { serverName: servername.toLowerCase() }) })
   }
 
-  #parse(socket: Socket, origin: Origin): void {
+  #parse(socket: Socket, origin: RequestOrigin): void {
     const client: Client = { origin, open: new Set() }
     this.#clients.set(socket, client)
     // Node calls this after the last response.

@@ -6,12 +6,12 @@
  * - `reader` stores all rows and sends only its own, to holders.
  * - `author` stores only its own rows and sends them to holders.
  */
-export type Part = 'holder' | 'reader' | 'author'
+export type GossipRole = 'holder' | 'reader' | 'author'
 
-export interface RightsOptions {
+export interface GossipPermissionsOptions {
   /** Own node id. */
   readonly self: string
-  readonly part: Part
+  readonly part: GossipRole
   /** Whether `from` may send rows of this owner. A worker may send only its own. */
   readonly accepts: (from: string, owner: string) => boolean
   /** Whether `to` may receive rows of this owner. Defaults to `accepts`. */
@@ -27,11 +27,11 @@ export const claimedEpochMax = 2 ** 52
  */
 export const claimedForOthersMax = 2 ** 51
 
-export class Rights {
-  part: Part
-  readonly #o: RightsOptions
+export class GossipPermissions {
+  part: GossipRole
+  readonly #o: GossipPermissionsOptions
 
-  constructor(options: RightsOptions) {
+  constructor(options: GossipPermissionsOptions) {
     this.part = options.part
     this.#o = options
   }

@@ -4,28 +4,28 @@ import { messageOf } from '../../../../base/errors.js'
 import { dnsAddressOf, type NamedContainer } from '../../container-names.js'
 import type { DriverHost } from '../../driver.js'
 import type { ContainerPhase } from '../container-unit.js'
-import type { Attachment, NetworkUser } from '../create-body.js'
+import type { NetworkAttachment, NetworkUser } from '../create-body.js'
 import { type EngineInfo, hiddenBridgesReason } from '../engine-watch.js'
 import { hostDns, planOptions, planServers } from './host-dns.js'
 
-export interface Naming {
-  readonly networks: readonly Attachment[]
+export interface ContainerDnsConfig {
+  readonly networks: readonly NetworkAttachment[]
   readonly dnsServers?: readonly string[]
   readonly dnsOptions?: readonly string[] | undefined
 }
 
-export class Names {
+export class ContainerDns {
   /** Why containers find only the containers of this node. */
   blocker: string | undefined
   readonly #host: DriverHost
-  readonly #joined = new Map<string, { readonly container: NamedContainer; readonly networks: readonly Attachment[] }>()
+  readonly #joined = new Map<string, { readonly container: NamedContainer; readonly networks: readonly NetworkAttachment[] }>()
 
   constructor(host: DriverHost) {
     this.#host = host
   }
 
   /** Returns what to create the container with. Call `leave` afterwards, also after a failure. */
-  async join(task: NetworkUser, networks: readonly Attachment[], info: EngineInfo): Promise<Naming> {
+  async join(task: NetworkUser, networks: readonly NetworkAttachment[], info: EngineInfo): Promise<ContainerDnsConfig> {
     const { names } = this.#host
     const bridges = networks.flatMap(({ bridge }) => bridge ?? [])
     if (names === undefined || bridges[0] === undefined) return { networks }

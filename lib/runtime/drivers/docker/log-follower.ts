@@ -22,7 +22,7 @@ const backlogBytes = 64 * 1024
 /** The header and time stamp of a frame. */
 const frameBytes = 39
 
-export class Follower {
+export class LogFollower {
   readonly #deps: FollowerDeps
   readonly #ended = deferred()
   /** The bytes received since a line last arrived on time. */

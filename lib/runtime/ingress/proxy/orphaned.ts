@@ -1,7 +1,7 @@
 /** What a kept proxy does without its peer. Pure. */
 import { peerRestartWaitMs } from '../../../model/tasks/outliving.js'
 
-export interface Alone {
+export interface OrphanedProxyState {
   /** The node's containers that still run. */
   readonly containers: number
   /** Whether any ran when the peer left. */
@@ -12,7 +12,7 @@ export interface Alone {
 }
 
 /** A node that only passes clients on has no container to end with. It serves for as long as the cluster waits for a peer. */
-export function staysAlone({ containers, hadContainers, servesOtherNodes, aloneMs }: Alone): boolean {
+export function staysAlone({ containers, hadContainers, servesOtherNodes, aloneMs }: OrphanedProxyState): boolean {
   return containers > 0 || (!hadContainers && servesOtherNodes && aloneMs < peerRestartWaitMs)
 }
 

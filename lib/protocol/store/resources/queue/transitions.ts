@@ -1,33 +1,33 @@
 /** How a job changes its state. The command that frees a group also unblocks its next job. Pure. */
 
 import {
+  type JobAttempts,
   type JobError,
   type JobRecord,
   jobKey,
   type QueueRecord,
   type QueueTotals,
-  type Tries,
 } from '../../../../model/apps/queue.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import type { Draft } from '../../draft.js'
-import { moved, withoutLostTurn } from './job.js'
+import type { StoreDraft } from '../../draft.js'
+import { withJobState, withoutLostTurn } from './job.js'
 import { nextToDrop } from './queries.js'
 
 const errorsRetained = 10
 
-export type Counts = { -readonly [Name in keyof QueueTotals]?: number }
+export type QueueTotalsDelta = { -readonly [Name in keyof QueueTotals]?: number }
 
-export function writeJob(draft: Draft, job: JobRecord): void {
+export function writeJob(draft: StoreDraft, job: JobRecord): void {
   draft.write({ kind: 'queueJob', key: jobKey(job.queue, job.id), record: job })
 }
 
-export function dropJob(draft: Draft, job: JobRecord): void {
+export function dropJob(draft: StoreDraft, job: JobRecord): void {
   draft.write({ kind: 'queueJob', key: jobKey(job.queue, job.id), record: undefined })
   unblockNext(draft, job)
 }
 
 /** Drops a job that nobody asked to remove. Its caller may be just about to ask for the result. */
-export function dropFinished(draft: Draft, job: JobRecord): void {
+export function dropFinished(draft: StoreDraft, job: JobRecord): void {
   dropJob(draft, job)
   draft.tables.queues.dropped.add(job, draft.atMs, draft.version)
 }
@@ -48,7 +48,7 @@ export function emptyQueue(name: string, namespace: string | undefined): QueueRe
 }
 
 /** Every operation on a queue ends with this. It removes a record that has no job, schedule or setting. */
-export function writeQueue(draft: Draft, key: string, record: QueueRecord): void {
+export function writeQueue(draft: StoreDraft, key: string, record: QueueRecord): void {
   const { queues } = draft.tables
   const isEmpty = queues.index(key).size === 0 && queues.schedules.countOf(key) === 0
   const isUnused = isEmpty && !record.isPaused && Object.keys(record.settings).length === 0
@@ -56,7 +56,7 @@ export function writeQueue(draft: Draft, key: string, record: QueueRecord): void
 }
 
 /** Drops at most `count` finished jobs that are no longer kept, and adds to the queue's totals. */
-export function settle(draft: Draft, key: string, count: number, counts: Counts = {}): void {
+export function settleQueue(draft: StoreDraft, key: string, count: number, counts: QueueTotalsDelta = {}): void {
   const { queues } = draft.tables
   const was = queues.record(key)
   if (was === undefined) return
@@ -71,48 +71,48 @@ export function settle(draft: Draft, key: string, count: number, counts: Counts 
 }
 
 /** The state of a job that enters the queue at its end. */
-export function entryState(draft: Draft, queue: string, group: string, dueMs: number): JobRecord['state'] {
+export function entryState(draft: StoreDraft, queue: string, group: string, dueMs: number): JobRecord['state'] {
   if (group !== '' && draft.tables.queues.index(queue).headOf(group) !== undefined) return 'blocked'
   return dueMs > draft.atMs ? 'delayed' : 'waiting'
 }
 
-export function complete(draft: Draft, job: JobRecord, tries: Tries, result = ''): void {
-  writeJob(draft, moved(job, 'completed', draft.atMs, withoutLostTurn(tries), undefined, result))
+export function completeJob(draft: StoreDraft, job: JobRecord, tries: JobAttempts, result = ''): void {
+  writeJob(draft, withJobState(job, 'completed', draft.atMs, withoutLostTurn(tries), undefined, result))
   unblockNext(draft, job)
 }
 
 /** A running attempt keeps its hold, and so its group and its place under `concurrencyMax`. */
-export function cancel(draft: Draft, job: JobRecord): void {
+export function cancelJob(draft: StoreDraft, job: JobRecord): void {
   const hold = job.hold && { group: job.group, revokedAtMs: draft.atMs, ...job.hold }
-  writeJob(draft, moved(job, 'cancelled', draft.atMs, withoutLostTurn(job.tries), hold))
+  writeJob(draft, withJobState(job, 'cancelled', draft.atMs, withoutLostTurn(job.tries), hold))
   unblockNext(draft, job)
 }
 
 /** The attempt of a cancelled or replaced job has ended. Its outcome is dropped. */
-export function endRevoked(draft: Draft, job: JobRecord): void {
-  const free = moved(job, job.state, job.atMs)
+export function endRevoked(draft: StoreDraft, job: JobRecord): void {
+  const free = withJobState(job, job.state, job.atMs)
   writeJob(draft, free)
   if (job.group === '') unblock(draft, free)
   // A replacement may belong to another group.
   for (const group of [job.group, job.hold?.group ?? '']) unblockNext(draft, { queue: job.queue, group })
 }
 
-function unblockNext(draft: Draft, { queue, group }: Pick<JobRecord, 'queue' | 'group'>): void {
+function unblockNext(draft: StoreDraft, { queue, group }: Pick<JobRecord, 'queue' | 'group'>): void {
   if (group !== '') unblock(draft, draft.tables.queues.index(queue).headOf(group))
 }
 
-function unblock(draft: Draft, job: JobRecord | undefined): void {
+function unblock(draft: StoreDraft, job: JobRecord | undefined): void {
   if (job?.state === 'blocked' && job.hold === undefined)
-    writeJob(draft, moved(job, job.atMs > draft.atMs ? 'delayed' : 'waiting', job.atMs))
+    writeJob(draft, withJobState(job, job.atMs > draft.atMs ? 'delayed' : 'waiting', job.atMs))
 }
 
 export function withError(
-  draft: Draft,
+  draft: StoreDraft,
   { tries, hold }: JobRecord,
   reason: JobError['reason'],
   message: string,
   stack = '',
-): Tries {
+): JobAttempts {
   const [earlier, last] = [tries.errors.slice(1 - errorsRetained), tries.errors.at(-1)]
   const node = (hold ?? last)?.node ?? ''
   const error = { attempt: tries.attempt, atMs: draft.atMs, node, reason, message, ...(stack && { stack }) }
@@ -121,17 +121,23 @@ export function withError(
 }
 
 /** Ends an attempt that failed. `tries` already has its error. */
-export function fail(draft: Draft, job: JobRecord, tries: Tries, next: 'retry' | 'final', counts: Counts): void {
+export function failAttempt(
+  draft: StoreDraft,
+  job: JobRecord,
+  tries: JobAttempts,
+  next: 'retry' | 'final',
+  counts: QueueTotalsDelta,
+): void {
   const failed = { ...tries, failures: tries.failures + 1 }
   counts.failed = (counts.failed ?? 0) + 1
   const waitMs = backoffOf(job, failed.failures)
-  if (next === 'final' || failed.failures >= job.policy[0]) bury(draft, job, failed, counts)
-  else writeJob(draft, moved(job, waitMs > 0 ? 'delayed' : 'waiting', draft.atMs + waitMs, failed))
+  if (next === 'final' || failed.failures >= job.policy[0]) markJobDead(draft, job, failed, counts)
+  else writeJob(draft, withJobState(job, waitMs > 0 ? 'delayed' : 'waiting', draft.atMs + waitMs, failed))
 }
 
-export function bury(draft: Draft, job: JobRecord, tries: Tries, counts: Counts): void {
+export function markJobDead(draft: StoreDraft, job: JobRecord, tries: JobAttempts, counts: QueueTotalsDelta): void {
   counts.dead = (counts.dead ?? 0) + 1
-  writeJob(draft, moved(job, 'dead', draft.atMs, tries))
+  writeJob(draft, withJobState(job, 'dead', draft.atMs, tries))
   unblockNext(draft, job)
 }
 
@@ -143,7 +149,7 @@ function backoffOf({ seq, policy: [, firstMs, maxMs] }: JobRecord, failures: num
 }
 
 /** Puts an active job back. It goes before the jobs that wait, as it did when it was taken. */
-export function putBack(draft: Draft, job: JobRecord, tries: Tries): void {
+export function putBack(draft: StoreDraft, job: JobRecord, tries: JobAttempts): void {
   const oldest = draft.tables.queues.index(job.queue).first('waiting') ?? job
-  writeJob(draft, moved(job, 'waiting', Math.min(job.atMs, oldest.atMs), tries))
+  writeJob(draft, withJobState(job, 'waiting', Math.min(job.atMs, oldest.atMs), tries))
 }

@@ -1,8 +1,8 @@
 /** Tells the containers that only mount a growing volume from those that write it. Without evidence, all count as writers. */
-import type { Sizes } from './sizes.js'
-import type { Writer } from './writers.js'
+import type { DataSizes } from './sizes.js'
+import type { DiskWriter } from './writers.js'
 
-type Sharer = Pick<Writer, 'container' | 'sources' | 'writtenBytes'> & { readonly task: { readonly service: string } }
+type Sharer = Pick<DiskWriter, 'container' | 'sources' | 'writtenBytes'> & { readonly task: { readonly service: string } }
 
 /** A source at the last change of its size. */
 interface Change {
@@ -21,7 +21,7 @@ const idleShare = 0.1
 /** A file system adds blocks of its own when it flushes, long after the write. */
 const lateBytesMax = 64 * 1_024
 
-export class Bystanders {
+export class WriterDetector {
   /** By source. */
   #changes = new Map<string, Change>()
 
@@ -33,7 +33,7 @@ export class Bystanders {
     for (const change of sources.flatMap((source) => this.#changes.get(source) ?? [])) change.ended = task.service
   }
 
-  update(sizes: Sizes, all: readonly Sharer[]): void {
+  update(sizes: DataSizes, all: readonly Sharer[]): void {
     const changes = new Map<string, Change>()
     for (const [source, sizeBytes] of sizes) {
       const was = this.#changes.get(source)

@@ -1,4 +1,4 @@
-import type { Message } from './actions.js'
+import type { GraderMessage } from './actions.js'
 
 const adviceFor = {
   stale: 'It has received a vote of an earlier term. Ignore replies to requests of earlier terms',
@@ -6,7 +6,7 @@ const adviceFor = {
 } as const
 
 /** The replies that a server has received during one candidacy. They show why it leads without a majority. */
-export class Ballots {
+export class VoteReplies {
   readonly #term: number
   readonly #voters = new Set<number>()
   readonly #invalid: (keyof typeof adviceFor | 'refusal')[] = []
@@ -15,7 +15,7 @@ export class Ballots {
     this.#term = term
   }
 
-  received({ from, rpc, isAccepting }: Message): void {
+  received({ from, rpc, isAccepting }: GraderMessage): void {
     if (!isAccepting) this.#invalid.push('refusal')
     else if (rpc.term < this.#term) this.#invalid.push('stale')
     else if (this.#voters.has(from)) this.#invalid.push('copy')

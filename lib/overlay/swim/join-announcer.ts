@@ -24,7 +24,7 @@ const gatherMs = 5
  * Announces members that join through this node directly to all members. Wake-ups dominate the cost of forming a group. One
  * batched packet a second wakes members a third as often as rumours do, and misses no member.
  */
-export class Introductions {
+export class JoinAnnouncer {
   readonly #local: Introducer
   /** Peers that dialled us and have not sent their record yet. */
   readonly #guests = new Set<NodeId>()

@@ -28,7 +28,7 @@ interface Mark {
   readonly isProbe: boolean
 }
 
-export class Pace {
+export class CongestionWindow {
   #windowBytes = firstBytes
   #sentBytes = 0
   #readBytes = 0

@@ -6,11 +6,11 @@ import type { Cluster } from '../protocol/contract/cluster.js'
 import type { AppSide } from './client/app-side.js'
 import type { PeerEvents } from './types.js'
 
-export interface ClusterMembers extends Cluster, Replication {}
+export interface ClusterAccessors extends Cluster, Replication {}
 
 /** The members that are the same for a peer with a thread and without. They are getters, so a logged peer prints none of them. */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: `forward` defines the members of the interface
-export abstract class ClusterMembers {
+export abstract class ClusterAccessors {
   readonly #app: () => AppSide
 
   constructor(app: () => AppSide) {
@@ -20,10 +20,10 @@ export abstract class ClusterMembers {
   /** Gives all peers a getter for each member of the API. */
   protected static forward({ api }: AppSide): void {
     for (const name of Object.keys(api) as (keyof typeof api)[]) {
-      if (Object.hasOwn(ClusterMembers.prototype, name)) continue
-      Object.defineProperty(ClusterMembers.prototype, name, {
+      if (Object.hasOwn(ClusterAccessors.prototype, name)) continue
+      Object.defineProperty(ClusterAccessors.prototype, name, {
         configurable: true,
-        get(this: ClusterMembers) {
+        get(this: ClusterAccessors) {
           return this.#app().api[name]
         },
       })

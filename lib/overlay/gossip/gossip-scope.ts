@@ -4,14 +4,20 @@
  */
 import { assert } from '../../base/assert.js'
 import { pick, type Random, shuffle } from '../../base/random.js'
-import { Comparison } from './comparison.js'
-import { type Delta, deltaBytes, type Keyspace, nothing, type RowChange, type Summary } from './keyspace.js'
+import { DigestComparison } from './comparison.js'
+import { type Delta, deltaBytes, emptySummary, type Keyspace, type KeyspaceSummary, type RowChange } from './keyspace.js'
 import { chunkBytes, deltaMessages, type GossipMessage, nameForm, type OwnerSummary, rowMaxBytes } from './messages.js'
-import { never, OwnerTable } from './owner-table.js'
-import { claimedEpochMax, claimedForOthersMax, type Part, Rights, type RightsOptions } from './rights.js'
+import { bannedEpoch, OwnerTable } from './owner-table.js'
+import {
+  claimedEpochMax,
+  claimedForOthersMax,
+  GossipPermissions,
+  type GossipPermissionsOptions,
+  type GossipRole,
+} from './permissions.js'
 
 /** Milliseconds and bounds of one scope's gossip. */
-export interface SpaceTiming {
+export interface GossipTiming {
   /** Interval between pushes of updates. Default 100. */
   readonly flushMs: number
   /** Interval between comparisons, each with one partner. Default 1,000. */
@@ -24,7 +30,7 @@ export interface SpaceTiming {
   readonly hideMs: number
 }
 
-export const defaultSpaceTiming: SpaceTiming = {
+export const defaultSpaceTiming: GossipTiming = {
   flushMs: 100,
   syncMs: 1_000,
   fanout: 3,
@@ -32,15 +38,15 @@ export const defaultSpaceTiming: SpaceTiming = {
   hideMs: 24 * 3_600_000,
 }
 
-export interface SpaceOptions extends RightsOptions {
+export interface GossipScopeOptions extends GossipPermissionsOptions {
   readonly scope: string
   /** Number of this start of the process: higher each time. */
   readonly epoch: number
   readonly random: Random
-  readonly timing?: Partial<SpaceTiming>
+  readonly timing?: Partial<GossipTiming>
 }
 
-export interface Send {
+export interface OutgoingGossip {
   readonly to: string
   readonly message: GossipMessage
 }
@@ -98,14 +104,14 @@ interface Hot {
   restsLeft: number
 }
 
-export class Space {
+export class GossipScope {
   readonly #scope: string
   readonly #self: string
   readonly #random: Random
-  readonly #timing: SpaceTiming
-  readonly #rights: Rights
+  readonly #timing: GossipTiming
+  readonly #rights: GossipPermissions
   readonly #ownerTable: OwnerTable
-  readonly #comparison: Comparison
+  readonly #comparison: DigestComparison
   readonly #hot = new Map<string, Hot>()
   /** The number of owners dropped for exceeding the size limits. */
   overfull = 0
@@ -136,15 +142,15 @@ export class Space {
   /** Readers waiting for a comparison. Each flush takes `owedAtOnce` of them. */
   #owed: string[] = []
 
-  constructor(options: SpaceOptions) {
+  constructor(options: GossipScopeOptions) {
     const { scope, self, epoch, random, timing } = options
     this.#scope = scope
     this.#self = self
     this.#random = random
     this.#timing = { ...defaultSpaceTiming, ...timing }
-    this.#rights = new Rights(options)
+    this.#rights = new GossipPermissions(options)
     this.#ownerTable = new OwnerTable(self, epoch)
-    this.#comparison = new Comparison({ scope, ownerTable: this.#ownerTable, rights: this.#rights, random })
+    this.#comparison = new DigestComparison({ scope, ownerTable: this.#ownerTable, rights: this.#rights, random })
   }
 
   get ownEpoch(): number {
@@ -176,7 +182,7 @@ export class Space {
   }
 
   /** The local version summary of an owner, even a hidden owner. */
-  summary(owner: string): Summary | undefined {
+  summary(owner: string): KeyspaceSummary | undefined {
     return this.#ownerTable.get(owner)?.summary
   }
 
@@ -235,7 +241,7 @@ export class Space {
   }
 
   /** Changes this node's role. Readers and authors stop relaying, and an author also discards other owners' rows. */
-  become(part: Part): void {
+  become(part: GossipRole): void {
     if (part === this.#rights.part) return
     this.#rights.part = part
     const others = (owner: string): boolean => owner !== this.#self
@@ -282,9 +288,9 @@ export class Space {
     const current = this.#ownerTable.get(owner)
     if (owner === this.#self || this.#ownerTable.rejectedEpoch(owner) !== undefined) return
     if (epoch === undefined && (current === undefined || current.isEmpty)) return
-    const keyspace = current ?? this.#ownerTable.open(owner, epoch ?? nothing.epoch)
-    if (keyspace.summary.epoch >= never - 1)
-      this.#drop(owner, never) // no higher epoch is left
+    const keyspace = current ?? this.#ownerTable.open(owner, epoch ?? emptySummary.epoch)
+    if (keyspace.summary.epoch >= bannedEpoch - 1)
+      this.#drop(owner, bannedEpoch) // no higher epoch is left
     else {
       keyspace.retract()
       this.#heat(keyspace, 0)
@@ -300,7 +306,7 @@ export class Space {
     if (ownerState === 'unlisted') this.#ownerTable.pardon(owner)
     if (ownerState === 'failed') this.#ownerTable.hide(owner, nowMs)
     if (ownerState === 'left') this.#ownerTable.hide(owner, nowMs - this.#timing.hideMs + objectionMs)
-    if (ownerState === 'removed') this.#drop(owner, never)
+    if (ownerState === 'removed') this.#drop(owner, bannedEpoch)
   }
 
   /** Visible changes since the last call, in order. */
@@ -309,7 +315,7 @@ export class Space {
   }
 
   /** To be called every `flushMs`, or as soon after `wakeAtMs`. */
-  tick(nowMs: number): Send[] {
+  tick(nowMs: number): OutgoingGossip[] {
     const { tombstoneMs, hideMs } = this.#timing
     this.#ownerTable.own.purge(nowMs, tombstoneMs)
     for (const owner of this.#ownerTable.hiddenFor(hideMs, nowMs)) {
@@ -350,7 +356,7 @@ export class Space {
   }
 
   /** Handles a message and returns the replies. Ignores the owners that the sender may not report. */
-  receive(from: string, message: GossipMessage): Send[] {
+  receive(from: string, message: GossipMessage): OutgoingGossip[] {
     assert(message.scope === this.#scope, 'messages are sorted by scope')
     return this.#respond(from, message).map((response) => ({ to: from, message: response }))
   }
@@ -399,7 +405,7 @@ export class Space {
   }
 
   /** Pushes local updates first, so that relaying never delays them (moby#50193). Then relays up to `relayBytes`. */
-  #flush(): Send[] {
+  #flush(): OutgoingGossip[] {
     const own = this.#hot.get(this.#self)
     const relayed = [...this.#hot].filter(([owner]) => owner !== this.#self)
     if (this.#hot.size === 0 || !this.#hasListeners) return []
@@ -432,7 +438,7 @@ export class Space {
   }
 
   /** Pushes the same messages to all readers, so that they are encoded once. Skips a reader that wrote all the rows itself. */
-  #pushToReaders(deltas: readonly Delta[]): Send[] {
+  #pushToReaders(deltas: readonly Delta[]): OutgoingGossip[] {
     if (deltas.length === 0) return []
     const messages = deltaMessages(this.#scope, deltas, { push: true })
     const readers = [...this.#readers].filter((reader) => deltas.some(({ owner }) => owner !== reader))
@@ -481,7 +487,7 @@ export class Space {
       if (!this.#rights.mayHear(from, delta)) continue
       if (delta.epoch <= (this.#ownerTable.rejectedEpoch(delta.owner) ?? -1)) continue
       this.#ownerTable.readmit(delta.owner)
-      const keyspace = this.#ownerTable.get(delta.owner) ?? this.#ownerTable.open(delta.owner, nothing.epoch)
+      const keyspace = this.#ownerTable.get(delta.owner) ?? this.#ownerTable.open(delta.owner, emptySummary.epoch)
       const before = keyspace.summary
       const applied = keyspace.apply(delta)
       if (applied !== 'old') heard.push(delta.owner)
@@ -516,7 +522,7 @@ export class Space {
   /**
    * If an authorised peer knows a later epoch or version of this node, the local epoch was lost. Moves above the peer's epoch.
    */
-  #meetOwnPast(from: string, { epoch, max }: Summary): void {
+  #meetOwnPast(from: string, { epoch, max }: KeyspaceSummary): void {
     const { epoch: ownEpoch, max: ownMax } = this.#ownerTable.own.summary
     if (!this.#rights.mayHearOfSelf(from)) return
     if (epoch >= claimedEpochMax) return // this node was removed, or the epoch is invalid

@@ -1,5 +1,5 @@
 /** The parts of the student's code that the grader calls. */
-export const activities = [
+export const studentActivities = [
   'the top level of the file',
   'constructor',
   'a timer',
@@ -11,17 +11,17 @@ export const activities = [
   'takeSnapshot',
   'a method of its own',
 ] as const
-export type Activity = (typeof activities)[number]
+export type StudentActivity = (typeof studentActivities)[number]
 
-export function activityOf(method: string): Activity {
-  return activities.find((activity) => activity === method) ?? 'a method of its own'
+export function activityOf(method: string): StudentActivity {
+  return studentActivities.find((activity) => activity === method) ?? 'a method of its own'
 }
 
 /** A student's Raft. */
-export interface Subject {
+export interface StudentRaft {
   readonly Raft: new (host: object) => object
   /** The URL of its file, as stack traces show it. */
   readonly source: string
   /** Runs before every call of its code, so that another thread can say where the code hangs. */
-  readonly onCall?: (seed: number, server: number, activity: Activity) => void
+  readonly onCall?: (seed: number, server: number, activity: StudentActivity) => void
 }

@@ -25,7 +25,7 @@ const tryMs = 20
 /** The leader is asked again at this interval for as long as the service sleeps, for example during an election. */
 const retryMs = 250
 
-export class Sleepers {
+export class SleepingServices {
   readonly #catalog: Catalog
   readonly #wake: (service: string) => Promise<void>
   readonly #startedMs = performance.now()

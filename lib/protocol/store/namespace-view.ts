@@ -1,13 +1,13 @@
 /** The look-ups of a view, cut to what one call may see. Handlers find objects only through these. Pure. */
 
 import type { Task } from '../../model/tasks/task.js'
-import { type InNamespace, sees, type Visibility } from '../../model/tenants/namespace.js'
-import type { View } from './view.js'
+import { canSee, type InNamespace, type Visibility } from '../../model/tenants/namespace.js'
+import type { StoreView } from './view.js'
 
 type ByName = 'serviceByName' | 'secretByName' | 'configByName' | 'networkByName'
 
 export type NamespaceView = Pick<
-  View,
+  StoreView,
   | 'service'
   | 'services'
   | 'secret'
@@ -22,14 +22,14 @@ export type NamespaceView = Pick<
   | 'tasksOfService'
   | 'tasksOfSlot'
   | 'servicesOfTasks'
-> & { readonly [Name in ByName]: (name: string) => ReturnType<View[Name]> }
+> & { readonly [Name in ByName]: (name: string) => ReturnType<StoreView[Name]> }
 
-export function within(view: View, visibility: Visibility): NamespaceView {
+export function namespaceView(view: StoreView, visibility: Visibility): NamespaceView {
   const { namespace, seesAll } = visibility
   const seen = <T extends InNamespace>(record: T | undefined): T | undefined =>
-    record !== undefined && sees(visibility, record) ? record : undefined
+    record !== undefined && canSee(visibility, record) ? record : undefined
   function* seenTasks(tasks: Iterable<Task>): Generator<Task> {
-    for (const task of tasks) if (sees(visibility, task)) yield task
+    for (const task of tasks) if (canSee(visibility, task)) yield task
   }
   const servicesOfTasks = () => (seesAll ? view.servicesOfTasks() : view.servicesOfTasksIn(namespace))
   return {

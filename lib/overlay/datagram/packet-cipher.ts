@@ -36,13 +36,13 @@ export const dropReasons = [
   'bad-seal',
   'replayed',
 ] as const
-export type DropReason = (typeof dropReasons)[number]
+export type PacketDropReason = (typeof dropReasons)[number]
 
-export type Opened =
+export type DecryptResult =
   | { readonly ok: true; readonly sender: string; readonly epoch: number; readonly payload: Uint8Array }
-  | { readonly ok: false; readonly reason: DropReason }
+  | { readonly ok: false; readonly reason: PacketDropReason }
 
-export interface SealingOptions {
+export interface PacketCipherOptions {
   /** Own node id. */
   readonly node: string
   /** Cluster id. */
@@ -72,7 +72,7 @@ interface SenderKey {
 }
 
 /** Seals outgoing packets, opens incoming packets and rejects replays. */
-export class Sealing {
+export class PacketCipher {
   readonly #label: Buffer
   readonly #clusterTag: number
   readonly #self: bigint
@@ -87,7 +87,7 @@ export class Sealing {
   #sealsWithKey = 0
   #sealKey: Uint8Array | undefined
 
-  constructor({ node, cluster, epoch, keyring, sendersMax = 16_384 }: SealingOptions) {
+  constructor({ node, cluster, epoch, keyring, sendersMax = 16_384 }: PacketCipherOptions) {
     assert(Number.isSafeInteger(epoch) && epoch >= 0 && epoch <= counterMax, 'an epoch is a number of 48 bits')
     this.#label = Buffer.from(`skein ${cluster}`)
     this.#clusterTag = createHash('sha256').update(this.#label).digest().readUInt16BE(0)
@@ -133,7 +133,7 @@ export class Sealing {
   }
 
   /** Never throws. A packet changes no state until it has been authenticated. */
-  open(bytes: Uint8Array): Opened {
+  open(bytes: Uint8Array): DecryptResult {
     const packet = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
     if (packet.length > packetMaxBytes) return dropped('oversized')
     if (packet.length < sealBytes) return dropped('truncated')
@@ -227,7 +227,7 @@ function keep(sender: Sender, secret: Uint8Array, key: SenderKey, ring: Keyring)
   sender.keys.set(secret, key)
 }
 
-function dropped(reason: DropReason): Opened {
+function dropped(reason: PacketDropReason): DecryptResult {
   return { ok: false, reason }
 }
 

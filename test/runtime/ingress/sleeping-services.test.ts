@@ -1,10 +1,10 @@
 import { PassThrough } from 'node:stream'
 import t from 'tap'
 import { Balancer, Catalog } from '../../../lib/runtime/discovery/index.js'
-import { Counters } from '../../../lib/runtime/ingress/proxy/counters.js'
+import { IngressCounters } from '../../../lib/runtime/ingress/proxy/counters.js'
 import { Dialer } from '../../../lib/runtime/ingress/proxy/dialer.js'
 import { LocalTasks } from '../../../lib/runtime/ingress/proxy/local-tasks.js'
-import { Sleepers, waitersMax } from '../../../lib/runtime/ingress/proxy/sleepers.js'
+import { SleepingServices, waitersMax } from '../../../lib/runtime/ingress/proxy/sleeping-services.js'
 
 const web = { id: 'web', name: 'web', networks: [], ports: [], wakeTimeoutMs: 1 }
 const never = Number.POSITIVE_INFINITY
@@ -12,7 +12,7 @@ const never = Number.POSITIVE_INFINITY
 function asleep(wake: (service: string) => Promise<void>) {
   const catalog = new Catalog()
   catalog.apply({ isComplete: true, services: [{ ...web, isAsleep: true }], tasks: [], removed: [] })
-  return { catalog, sleepers: new Sleepers(catalog, wake) }
+  return { catalog, sleepers: new SleepingServices(catalog, wake) }
 }
 
 await t.test('many clients cause one call, one of them tries the task, and their number is bounded', async (t) => {
@@ -62,7 +62,7 @@ function awake() {
     return stream
   }
   const [balancer, tunnels] = [new Balancer(catalog, () => 0), { to: () => Promise.reject(new Error('all tasks are local')) }]
-  const dialer = new Dialer({ node: 'n', catalog, balancer, local, tunnels, sleepers, counters: new Counters() })
+  const dialer = new Dialer({ node: 'n', catalog, balancer, local, tunnels, sleepers, counters: new IngressCounters() })
   show('old')
   return { sleepers, show, woken, dial: async () => (await dialer.dial({ service: 'web', port: { protocol: 'tcp' } })).task }
 }

@@ -1,5 +1,5 @@
 import { parseHostPort } from '../../base/host-port.js'
-import type { Rivalry } from '../../model/nodes/duplicates.js'
+import type { NodeIdConflict } from '../../model/nodes/duplicates.js'
 import type { ProbedLink } from './duplicate-ids.js'
 
 type Holder = ProbedLink & { readonly remote: string }
@@ -16,7 +16,7 @@ interface Claim {
 const rivalryMs = 600_000
 
 /** Remembers the nodes that a second process has claimed while the first one was alive. */
-export class Rivals {
+export class NodeIdConflicts {
   readonly #claims = new Map<string, Claim>()
 
   claimed(node: string, remote: string, holder: Holder, nowMs: number): void {
@@ -27,7 +27,7 @@ export class Rivals {
     this.#claims.set(node, { holder, probe: isOpen ? last.probe : holder.probe(), remote, atMs: nowMs })
   }
 
-  list(nowMs: number): readonly Rivalry[] {
+  list(nowMs: number): readonly NodeIdConflict[] {
     this.#expire(nowMs)
     return [...this.#claims].flatMap(([node, { holder, probe, remote }]) =>
       holder.ackedProbe >= probe ? { node, holder: hostOf(holder.remote), refused: hostOf(remote) } : [],

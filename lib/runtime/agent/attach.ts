@@ -5,7 +5,7 @@ import type { ExecOptions } from '../../model/tasks/task-io.js'
 import type { TaskRunner } from './task-runner.js'
 
 /** Resolves with the exit code after all output. */
-export async function attend(runner: TaskRunner, { signal, input, onOutput }: ExecOptions): Promise<number> {
+export async function attachToTask(runner: TaskRunner, { signal, input, onOutput }: ExecOptions): Promise<number> {
   const { attach, stopGraceMs } = runner.task.spec
   let isHalfFed = false
   /** The input ends only after the task if the caller has gone, so that the task cannot take half of it for the whole. */

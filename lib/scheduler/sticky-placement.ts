@@ -1,20 +1,20 @@
 /** Returns tasks to the nodes that have their slot's unbound data, or their service's followers, if those nodes have capacity. Pure. */
 
-import { fits, noResources } from '../model/spec/resources.js'
+import { noResources, resourcesFit } from '../model/spec/resources.js'
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
 import { endedWithNode, isTerminal, type Task } from '../model/tasks/task.js'
 import { hasReason } from '../model/tasks/task-status.js'
 import { lastRunOf } from '../protocol/store/resources/volume/queries.js'
 import { hasUnboundMounts, returnsToItsNode } from '../protocol/store/resources/volume/slot-queries.js'
-import type { View } from '../protocol/store/view.js'
+import type { StoreView } from '../protocol/store/view.js'
 import { nodesOfFollowers } from './affinity.js'
-import { Filters } from './filters.js'
-import { type Group, isInService, lastPlaced } from './groups.js'
-import { type NodeTable, status } from './node-table.js'
+import { NodeFilters } from './filters.js'
+import { isInService, lastPlaced, type TaskGroup } from './groups.js'
+import { type NodeTable, nodeStatusCodes } from './node-table.js'
 import { fillPenalty, isLightPenalty } from './rank.js'
 import { hasCapacityToReplace } from './suitable.js'
 
-export interface Staying {
+export interface StickyPlacement {
   readonly tasks: readonly number[]
   readonly nodes: readonly string[]
   /** The tasks that may go anywhere. A task in neither list waits for capacity on the node with its data. */
@@ -22,7 +22,7 @@ export interface Staying {
 }
 
 /** The task whose unbound data this task would take over. A successor that starts beside its predecessor takes none. */
-export function volumeGiverOf(view: View, task: Task): Task | undefined {
+export function volumeGiverOf(view: StoreView, task: Task): Task | undefined {
   const last = lastRunOf(view, task.service, task.slot)
   if (last === undefined) return undefined
   const [service, spec] = [view.service(task.service), view.spec(task.service, task.specVersion)]
@@ -38,23 +38,23 @@ export function volumeGiverOf(view: View, task: Task): Task | undefined {
  * True if the task of a parked slot waits for this node, which has its data. A slot that had kept running would not have left
  * because the node is slow to register, or because others want its capacity.
  */
-export function awaitsNode(view: View, task: Task, id: string): boolean {
+export function awaitsNode(view: StoreView, task: Task, id: string): boolean {
   const [node, service, spec] = [view.node(id), view.service(task.service), view.spec(task.service, task.specVersion)]
   if (node?.availability !== 'active' || node.state === 'down' || service === undefined || spec === undefined) return false
-  if (!fits(spec.task.reserve, node.description?.resources ?? noResources)) return false
+  if (!resourcesFit(spec.task.reserve, node.description?.resources ?? noResources)) return false
   const fitsThere = (each: ResolvedServiceSpec): boolean =>
     hasCapacityToReplace(view, service, each, { ...task, node: id, observed: 'shutdown' }, () => true)
   return node.state !== 'ready' || (!fitsThere(spec) && fitsThere({ ...spec, task: { ...spec.task, reserve: noResources } }))
 }
 
 /** Such a node takes no task now, but soon responds or is marked down. A short stall must not separate a slot from its data. */
-export function isUnresponsive(view: View, id: string): boolean {
+export function isUnresponsive(view: StoreView, id: string): boolean {
   const node = view.node(id)
   return isInService(node) && node?.state !== 'ready'
 }
 
 /** True if a slot with data on this node waits for its boot, and then for the end of a pause. A parked slot has no giver. */
-export function awaitsBoot(view: View, id: string, giver: Task | undefined): boolean {
+export function awaitsBoot(view: StoreView, id: string, giver: Task | undefined): boolean {
   const node = view.node(id)
   if (node === undefined || node.availability === 'drain') return false
   if (node.shutdownAtMs !== undefined) return true
@@ -62,24 +62,24 @@ export function awaitsBoot(view: View, id: string, giver: Task | undefined): boo
 }
 
 /** True if the task is on the node of its slot's unbound data, or of its service's followers. A replacement would return there. */
-export function isDrawnToNode(view: View, task: Task, spec: ResolvedServiceSpec): boolean {
+export function isDrawnToNode(view: StoreView, task: Task, spec: ResolvedServiceSpec): boolean {
   const parked = view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)
   const owner = volumeGiverOf(view, task)?.node ?? view.nodeByName(parked?.nodeName ?? '')?.id
   return owner === task.node || [...nodesOfFollowers(view, spec)].includes(task.node ?? '')
 }
 
-export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: number): Staying {
+export function placeStaying(table: NodeTable, group: TaskGroup, view: StoreView, nowMs: number): StickyPlacement {
   const service = view.service(group.service)
   if (group.owners !== undefined) return { tasks: [], nodes: [], others: group.tasks }
   if (service === undefined || !returnsToItsNode(service, group.spec)) return placeBesideFollowers(table, group, view, nowMs)
   const [tasks, nodes, others]: [number[], string[], number[]] = [[], [], []]
-  new Filters(table, group).fillHeadroom()
+  new NodeFilters(table, group).fillHeadroom()
   // An engine that is away rejects tasks. That must not separate the other slots from their data once it is back.
   const failures = [...view.taskCounts(service.id).failures].filter((task) => !endedWithNode(task))
   fillPenalty(table, group, failures, nowMs)
   const freesCapacity = (giver: Task, row: number): boolean =>
     !isTerminal(giver.observed) &&
-    table.status[row] === status.open &&
+    table.status[row] === nodeStatusCodes.open &&
     hasCapacityToReplace(view, service, group.spec, giver, () => true)
   const parkedOn = new Map(service.parked?.map(({ slot, nodeName }) => [slot, view.nodeByName(nodeName)?.id]))
   for (const handle of group.tasks) {
@@ -105,16 +105,16 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
 }
 
 /** True if this node has rejected the slot's last attempt because its engine was away. */
-function metOutage(view: View, { service, slot }: Task, node: string | undefined): boolean {
+function metOutage(view: StoreView, { service, slot }: Task, node: string | undefined): boolean {
   const last = lastPlaced(view.tasksOfSlot(service, slot))
   return last?.observed === 'rejected' && last.node === node && endedWithNode(last)
 }
 
 /** Gives one task to each node whose followers have lost the service, or are about to. Otherwise those would have to move. */
-function placeBesideFollowers(table: NodeTable, group: Group, view: View, nowMs: number): Staying {
+function placeBesideFollowers(table: NodeTable, group: TaskGroup, view: StoreView, nowMs: number): StickyPlacement {
   const hosts = table.hasAffinities ? [...nodesOfFollowers(view, group.spec)].sort() : []
   if (hosts.length === 0) return { tasks: [], nodes: [], others: group.tasks }
-  new Filters(table, group).fillHeadroom()
+  new NodeFilters(table, group).fillHeadroom()
   fillPenalty(table, group, view.taskCounts(group.service).failures, nowMs)
   const nodes: string[] = []
   for (const node of hosts) {

@@ -1,10 +1,10 @@
 import t from 'tap'
-import { Follower } from '../../../../lib/runtime/drivers/docker/follower.js'
+import { LogFollower } from '../../../../lib/runtime/drivers/docker/log-follower.js'
 
 /** Each line is a file of its own, named by its time. The first line is received at 1,000 ms, long after the burst. */
 async function follow(responses: number[][], { canOpen = true, lineBytes = 70_000 } = {}): Promise<string> {
   let nowMs = 0
-  const follower = new Follower({
+  const follower = new LogFollower({
     async *open() {
       for (const atMs of responses.shift() ?? []) {
         nowMs = 1_000

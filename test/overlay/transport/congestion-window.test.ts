@@ -1,11 +1,11 @@
 import t from 'tap'
-import { Pace } from '../../../lib/overlay/transport/pace.js'
+import { CongestionWindow } from '../../../lib/overlay/transport/congestion-window.js'
 
 const frameBytes = 16 * 1024
 
 /** Sends `frames` over a line of limited bandwidth, whose socket could buffer all of them at once. */
 function transfer(bytesPerSecond: number, frames: number, latencyMs = 1, aheadBytes = 0) {
-  const pace = new Pace()
+  const pace = new CongestionWindow()
   const responses: { readonly mark: number; readonly atMs: number }[] = []
   let [nowMs, lineFreeMs] = [0, (1000 * aheadBytes) / bytesPerSecond]
   const waits: number[] = []

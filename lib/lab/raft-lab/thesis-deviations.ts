@@ -1,5 +1,5 @@
 /** Where skein's core behaves otherwise than the thesis describes. The page shows each text beside the decisions that it affects. */
-export const departures = {
+export const thesisDeviations = {
   givingUp: 'In the thesis, a candidate that cannot win waits for its timeout (§3.4).',
   members: 'In the thesis, a change of members counts once appended, so the new majority commits it (§4.1).',
   staleTerm: 'In the thesis, the server replies with its newer term (§3.3).',
@@ -10,10 +10,10 @@ export const departures = {
   storedCommit: 'In the thesis, a server forgets its commit index when it restarts (§3.8).',
 }
 
-export type Departure = keyof typeof departures
+export type ThesisDeviation = keyof typeof thesisDeviations
 
 /** What skein does instead. */
-export const skeinsWay: Record<Departure, string> = {
+export const skeinsWay: Record<ThesisDeviation, string> = {
   givingUp: 'A candidate gives up as soon as it can no longer win.',
   members: 'A change of members counts once it is applied, so the old majority commits it.',
   staleTerm: 'A server usually ignores a message of an older term.',
