@@ -1,7 +1,10 @@
 /** The longest delay that Node's timers support. A timer with a longer delay fires at once. */
 export const timerMaxMs = 2 ** 31 - 1
 
-/** `kv` has the clock of its time limits under this key, for the adapters. Registered, because a bundler may load two copies. */
+/**
+ * The key under which the key-value client (`kv`) exposes the clock of its timeouts to the adapters. It is a global symbol,
+ * because a bundler may load two copies of this module.
+ */
 export const clockKey = Symbol.for('skein.clock')
 
 /** An injectable clock, in milliseconds. `now` is monotonic and local to this process. Never compare it between peers. */

@@ -2,7 +2,10 @@
 import type { ErrorCode, ErrorDetail } from './errors.js'
 import { retryClassOfCode } from './retry.js'
 
-/** `yes` and `same id` are the codes of `retry.ts`. With `later`, the blocker usually passes, but takes longer than a call. */
+/**
+ * `yes` and `same id` apply to the codes that `retry.ts` lists as retryable. `same id` means that the retry must reuse the
+ * request id. `later` means that the cause is usually temporary, but lasts longer than one call.
+ */
 export type RetryAdvice = 'yes' | 'same id' | 'later' | 'no'
 
 type Overloaded = 'ERR_SKEIN_PRECONDITION' | 'ERR_SKEIN_PORT_IN_USE' | 'ERR_SKEIN_OTHER_CLUSTER' | 'ERR_SKEIN_CONF_CHANGE'

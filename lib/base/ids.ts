@@ -6,7 +6,7 @@ type Brand<T, Name extends string> = T & { readonly [brand]: Name }
 
 /** A node's id: 12 characters of [0-9a-z], made once, never reused. */
 export type NodeId = Brand<string, 'NodeId'>
-/** A cluster's id: 12 characters of [0-9a-z], made at founding. */
+/** A cluster's id: 12 characters of [0-9a-z], generated when the cluster is bootstrapped. */
 export type ClusterId = Brand<string, 'ClusterId'>
 
 const alphabet = '0123456789abcdefghijklmnopqrstuvwxyz'

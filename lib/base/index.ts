@@ -1,6 +1,6 @@
 /**
- * base: shared primitives for asserts, errors, retries, ids, time, randomness and bytes. Internal code imports each file
- * directly. This file lists the package's exports.
+ * The lowest layer of skein: general-purpose helpers for assertions, errors, retries, ids, time, randomness and bytes. Internal
+ * code imports each file directly. Only the names that belong to the package's public API are re-exported here.
  *
  * May import: nothing. Must never know: that this is a cluster.
  * @module

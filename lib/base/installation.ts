@@ -20,7 +20,10 @@ export function explainFailedImport(error: unknown): never {
     : error
 }
 
-/** A new file may get the old one's inode, and npm gives all files one time of modification. A hard link changes the ctime. */
+/**
+ * Identifies this file on disk by its inode, creation time and size. The inode alone is not enough, because a new file may reuse
+ * it. The other times are of no use: npm gives all files the same mtime, and a hard link changes the ctime.
+ */
 function stampOfThisFile(): string {
   try {
     const { ino, birthtimeMs, size } = statSync(new URL(import.meta.url))

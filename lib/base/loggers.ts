@@ -1,3 +1,4 @@
+/** The built-in loggers, and a wrapper that protects a peer from errors in a logger that the app supplies. */
 import { inspect } from 'node:util'
 import createDebug from 'debug'
 import { isError, messageOf } from './errors.js'
@@ -46,7 +47,10 @@ function toStderr(text: string): void {
   stderr.write(text, () => realTimers.setImmediate(done))
 }
 
-/** One line: the message, the fields that it lacks in brackets, and then the cause. Numbers are left to the message. */
+/**
+ * Formats a log entry as `message (field value, ...): cause`. Numbers, and values that the message already contains, are left
+ * out.
+ */
 export function logLine(o: object, msg: string): string {
   const fields = Object.entries(o).flatMap(([name, value]: [string, unknown]) => {
     const texts = [value].flat().flatMap((each) => (each === undefined || typeof each === 'number' ? [] : textOf(each)))

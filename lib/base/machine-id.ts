@@ -5,8 +5,8 @@ import { hostname } from 'node:os'
 const bootFile = '/proc/sys/kernel/random/boot_id'
 
 /**
- * Equal for the processes of one machine until it reboots. Many machines share a host name such as `ubuntu`, and a container shares
- * the boot id of its host, so both count. Only Linux has a boot id.
+ * An id that all processes on one host share until it reboots. It hashes both the host name and the boot id, because many hosts
+ * share a name such as `ubuntu`, and a container shares the boot id of its host. Only Linux has a boot id.
  */
 export function machineId(name = hostname()): string {
   const boot = existsSync(bootFile) ? readFileSync(bootFile, 'utf8') : ''

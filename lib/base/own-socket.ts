@@ -1,8 +1,11 @@
-/** How skein tells the socket of `skein docker-socket` from an engine's. */
+/**
+ * `skein docker-socket` serves the Docker API on a socket. These two markers keep skein from mistaking that socket for a real
+ * Docker or Podman engine.
+ */
 
 /**
- * The socket's file gets this time of modification, in seconds since 1970. The search for an engine can read it without
- * connecting, also through a link or a mount and after the server was killed.
+ * The mtime that marks the socket file, in seconds since 1970. Engine detection can read it without connecting, even through a
+ * link or a mount, and after the server was killed.
  */
 export const ownSocketMtime = 7470
 

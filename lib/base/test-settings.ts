@@ -1,6 +1,9 @@
-/** What skein's own tests may change for a process and its children. No setting may reach a stored byte or the applying of a command. */
+/**
+ * Settings that skein's own tests override through environment variables. No setting may affect stored data, or how a Raft
+ * command is applied.
+ */
 
 const overrideMs = Number(globalThis.process?.env.SKEIN_TEST_MONITOR_MS)
 
-/** Replaces the default of `monitorMs` where a leader or a client waits for it. Undefined outside tests. */
+/** Overrides the default of `monitorMs`, the time for which a rollout watches new tasks for failure. Undefined outside tests. */
 export const testMonitorMs: number | undefined = overrideMs > 0 ? overrideMs : undefined

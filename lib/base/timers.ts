@@ -1,6 +1,7 @@
 /**
- * Node's own timers, also while an app's test has faked the global ones. A peer that loses a single immediate would hang for good.
- * Code that runs in an app's process takes them from here, or from a `Clock`.
+ * Captures Node's real timer functions, so that skein keeps working while an app's tests use fake timers. A peer would hang
+ * forever if one `setImmediate` callback never ran. Code that runs in an app's process must take its timers from here, or from a
+ * `Clock`.
  */
 import timers from 'node:timers'
 import { SkeinError } from './errors.js'

@@ -1,6 +1,6 @@
 /**
- * Calls the app's code. Types do not bind JavaScript, so any callback may throw, reject, hang or return anything.
- * A `name` is what the user calls the callback, such as `tasks.exec: onStart`.
+ * Helpers for calling the app's callbacks safely. Types are not enforced at run time, so any callback may throw, reject, hang or
+ * return anything. Each `name` parameter identifies the callback in messages, such as `tasks.exec: onStart`.
  */
 import { type Clock, timerMaxMs } from './clock.js'
 import { isError, messageOf, SkeinError } from './errors.js'
@@ -16,7 +16,7 @@ const generatorTags: ReadonlySet<unknown> = new Set([
   'AsyncGeneratorFunction',
 ])
 
-/** By name. A callback that runs for every frame or line must not flood stderr. */
+/** A rate limit for each callback name. A callback that runs for every frame or line must not flood stderr. */
 const warningLimits = new Map<string, LineLimit>()
 
 /**
@@ -73,7 +73,10 @@ export function rejectGenerator<T>(name: string, value: T): T {
   })
 }
 
-/** For methods whose results are needed at once. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+/**
+ * Rejects `async` functions among `methods`, whose results are needed synchronously.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
 export function rejectAsync<T>(name: string, owner: T, methods: readonly (keyof NonNullable<T> & string)[]): void {
   const method = methods.find((each) => tagOf(owner?.[each]) === 'AsyncFunction')
   if (method !== undefined)

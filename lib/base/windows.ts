@@ -1,4 +1,4 @@
-/** How skein refuses or replaces what Windows lacks. */
+/** Errors and workarounds for features that Windows lacks. */
 import { SkeinError } from './errors.js'
 
 export function needsWsl(what: string): string {

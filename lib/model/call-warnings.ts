@@ -4,7 +4,7 @@ import { notifyListener, notifySafely } from '../base/user-code.js'
 import { checkWarningListener } from './options.js'
 import type { WarningCode, WarningListener, WarningOptions } from './warning.js'
 
-/** A warning about a stack file, or with `about` one that a deploy found in the cluster. */
+/** A warning about a line of a stack file. If `about` is set, it concerns the cluster instead, and `about` is its code. */
 interface StackWarning {
   readonly why: string
   readonly path: string
@@ -18,7 +18,7 @@ interface WarnedResult {
   readonly warnings?: readonly (string | StackWarning)[] | undefined
 }
 
-/** For the calls that a listener can cancel by throwing. */
+/** Returns a function that passes a warning to the listener. The listener can cancel the call by throwing. */
 export function warnerOf(o: WarningOptions | undefined, code: WarningCode): (text: string) => void {
   return (text) => notifyListener('onWarning', o?.onWarning, text, { code })
 }

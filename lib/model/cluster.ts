@@ -6,7 +6,7 @@ import { checkSchema, integerInRange, number, object, plainData } from './valida
 export interface ClusterRecord {
   readonly id: string
   readonly createdAtMs: number
-  /** Root certificates and join tokens, with their secrets sealed. */
+  /** Root certificates and join tokens, with their secrets encrypted. */
   readonly access: Access
   readonly settings: ClusterSettings
   /** Ids of removed nodes. These ids are refused permanently. */
@@ -18,9 +18,9 @@ export interface ClusterRecord {
   readonly demotedNodes: readonly string[]
   /** Ephemeral workers whose records were deleted. They are refused until their certificates expire. */
   readonly formerNodes: readonly FormerNode[]
-  /** See `model/level`. Absent: 1. */
+  /** The feature level: the set of features that all managers support. Absent means 1. See `model/level`. */
   readonly level?: number | undefined
-  /** The option `expect` of the founders, for managers that were started without it. */
+  /** The `expect` option of the managers that bootstrapped the cluster, for managers that were started without it. */
   readonly expect?: number
   /** The leader's memory for the cache, if an operator has set it. From level 8 on. */
   readonly cacheBytes?: number
@@ -29,9 +29,9 @@ export interface ClusterRecord {
   /** The wall times at which an admin last rotated each join token. From level 9 on. */
   readonly managerTokenAtMs?: number
   readonly workerTokenAtMs?: number
-  /** The ids of the clusters from whose backups this one stems, newest first. The engines still have their images. */
+  /** The ids of the clusters from whose backups this one was restored, newest first. The Docker engines still have their images. */
   readonly restoredFrom?: readonly string[]
-  /** Set if an off-site run has founded this cluster. */
+  /** Set if this cluster was bootstrapped from an off-site backup. */
   readonly rebuild?: RebuildRecord
 }
 
@@ -74,7 +74,7 @@ export function isNodeRejected(
 export interface ClusterSettings {
   /** Milliseconds between a worker's heartbeats. Default 1,000. */
   readonly heartbeatMs: number
-  /** Missed heartbeats before a silent worker's node is degraded: heartbeatMs × graceFactor. Default 3. */
+  /** Missed heartbeats before an unresponsive worker's node is degraded: heartbeatMs × graceFactor. Default 3. */
   readonly graceFactor: number
   /**
    * Milliseconds of silence after which a worker is down without other evidence. Shorter pauses are tolerated. Default 30,000.

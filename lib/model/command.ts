@@ -1,4 +1,7 @@
-/** What a log entry contains besides its operations, and what applying it gives. The operations are in `protocol/store/resources`. */
+/**
+ * The metadata and the outcome of a command, which is one Raft log entry. Its operations are defined in
+ * `protocol/store/resources`. "Level" means the cluster's feature level.
+ */
 
 import type { TaskState } from './tasks/task.js'
 import type { TaskStatus } from './tasks/task-status.js'

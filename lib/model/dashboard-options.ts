@@ -1,4 +1,4 @@
-/** How the dashboard is served, by a peer or beside a client. */
+/** The web dashboard's options and their validation. A peer or a client process can serve the dashboard. */
 import * as v from 'valibot'
 import { SkeinError } from '../base/errors.js'
 import { parseHostPort } from '../base/host-port.js'
@@ -17,7 +17,7 @@ export interface DashboardOptions {
         readonly key: string | Uint8Array
       }
     | undefined
-  /** The addresses or ranges of proxies that end TLS in front of the dashboard. Only their `X-ExchangeRoute-Proto` counts. */
+  /** The addresses or ranges of proxies that terminate TLS in front of the dashboard. Only their `X-Forwarded-Proto` is trusted. */
   readonly trustedProxies?: readonly string[] | undefined
 }
 

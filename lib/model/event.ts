@@ -1,4 +1,6 @@
-/** The record of something that happened in the cluster. Events need level 3 and hold no `undefined`. */
+/**
+ * The records of the cluster's event log, and how many are retained. Events need feature level 3, and never contain `undefined`.
+ */
 
 import type { Shortage } from './tasks/shortage.js'
 import type { InNamespace } from './tenants/namespace.js'
@@ -47,9 +49,15 @@ export interface StoredEvent extends EventFacts {
   readonly by: string
 }
 
-/** In each namespace, each group has a limit of its own, so that a crash loop or a flapping network cannot push out who changed what. */
+/**
+ * How many events of each group a namespace retains. The limits are separate, so that a crash loop or a flapping network cannot
+ * evict the record of who changed what.
+ */
 export const eventsRetained = { changes: 1_000, nodes: 500, tasks: 200, runs: 200, missedRuns: 200, scalings: 200 } as const
-/** For all tenants together, counting each event and each line of its output. At most 40 MB, and a failed task for each of them. */
+/**
+ * The limit for all tenant namespaces together, counting each event and each line of its output. It takes at most 40 MB, and
+ * allows one failed task per tenant.
+ */
 export const tenantsEventLinesMax = 125_000
 export type EventGroup = keyof typeof eventsRetained
 

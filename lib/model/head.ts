@@ -6,7 +6,7 @@ export interface NamedHead extends InNamespace {
   /** Never changes. */
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
-  /** See `object-note`. Never changes. */
+  /** Free text that a client stores with the object, and that skein never interprets. Never changes. */
   readonly note?: string
   readonly createdAtMs: number
   readonly updatedAtMs: number

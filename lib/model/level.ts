@@ -1,6 +1,7 @@
 /**
- * A cluster's level defines which commands and fields all managers support and may therefore write to the log. It only rises. A
- * manager below the level is refused, because it would build different tables from the same log.
+ * Feature levels let managers of different releases run together during an upgrade. A cluster's level defines which commands and
+ * fields all managers support, and may therefore write to the Raft log. It only rises. A manager below the level is refused,
+ * because it would build different state from the same log.
  */
 
 import { SkeinError } from '../base/errors.js'

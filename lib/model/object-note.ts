@@ -1,4 +1,7 @@
-/** A note is text that a client keeps with an object. skein stores the text and never reads it. Notes need level 5. */
+/**
+ * A note is text that a client stores with a service, secret, config or network. skein never interprets it. Notes need feature
+ * level 5.
+ */
 import { checkSchema, text } from './validate.js'
 
 /** A service stores up to seven copies of its spec, and each of them has a note. */
@@ -17,6 +20,7 @@ export function checkedNote(note: string | undefined): { readonly note: string }
   return note === undefined ? undefined : { note: checkSchema(headNoteSchema, note, 'note') }
 }
 
+/** The feature level that the object requires because of its note, or undefined if it has none. */
 export function needOfNote({ name, note }: { readonly name: string; readonly note?: string }) {
   return note === undefined ? undefined : { what: `note of ${name}`, level: 5 }
 }

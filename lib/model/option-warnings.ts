@@ -37,7 +37,7 @@ export class OptionWarnings {
     this.#warn(call, option, `${call}: ${option}: expected true or false, got ${got}; ${effect}`, o)
   }
 
-  /** Warns of a count beside `autoscale`. The spec may not have been validated yet. */
+  /** Warns that a replica count is ignored when `autoscale` is set. The spec may not have been validated yet. */
   ignoredReplicas(call: string, spec: Partial<ServiceSpec> | undefined, o?: WarningOptions): void {
     if (spec?.autoscale && spec.mode?.replicas !== undefined)
       this.#warn(call, 'mode.replicas', `${call}: ${ignoredReplicasText(String(spec.name))}`, o)

@@ -1,4 +1,7 @@
-/** The replicated records behind the list of problems and its webhook. They need level 5. */
+/**
+ * The replicated records for problems, which are skein's built-in alerts, and for the webhook that receives them. They need
+ * feature level 5.
+ */
 
 import type { InNamespace } from './tenants/namespace.js'
 import { allNamespaces } from './tenants/namespace.js'
@@ -10,12 +13,12 @@ export interface WebhookRecord {
   readonly id: string
   /** Changes with the URL. A new receiver gets all present problems. */
   readonly receiver: string
-  /** The URL and the secret, as JSON. */
+  /** The URL and the secret, as encrypted JSON. */
   readonly sealed: Uint8Array
   readonly updatedAtMs: number
 }
 
-/** A problem whose beginning the webhook has received, and whose end it is owed. */
+/** An alert that was sent to the webhook, which must still be notified when it resolves. */
 export interface SentAlert extends InNamespace {
   /** The problem's id. */
   readonly id: string
@@ -34,7 +37,10 @@ export interface HostCheckRecord {
   readonly checkedAtMs: number
 }
 
-/** What a problem list leaves out. @param limitedTo See `ProblemList`. */
+/**
+ * Describes the problems that a restricted list omits.
+ * @param limitedTo The namespace to which the list is limited, or `allNamespaces`.
+ */
 export function describeScope(limitedTo: string): string {
   return `problems of nodes and of the cluster itself${limitedTo === allNamespaces ? '' : `, and of namespaces other than ${limitedTo}`}`
 }

@@ -3,7 +3,11 @@
 /** A service's name, its id or a unique id prefix, or the service as a call returned it. An object stands for its id. */
 export type ServiceRef = string | { readonly id: string; readonly name: string }
 
-/** A spec has no id, and stands for its name. Anything else passes through, so that the call's validation rejects it. @internal */
+/**
+ * Returns the id, or the name for an object without one, such as a spec. Anything else passes through, so that the call's
+ * validation rejects it.
+ * @internal
+ */
 export function refOf(service: ServiceRef): string {
   return typeof service === 'string' ? service : (service?.id ?? nameOfRef(service))
 }

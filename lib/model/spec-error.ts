@@ -1,4 +1,7 @@
-/** The error for a malformed spec. Stack files report its problem under a key path of their own. */
+/**
+ * Creates the error for an invalid spec. The message is also kept without its key path, so that the stack file loader can report
+ * it under the key that the file uses.
+ */
 import { type ErrorDetail, SkeinError } from '../base/errors.js'
 
 /** Not part of `detail`, which is replicated and so must not depend on wording. */

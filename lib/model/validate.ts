@@ -1,4 +1,4 @@
-/** Validates unknown input. Errors give the key path, the value received and a hint. */
+/** Schema builders on top of valibot, for validating untrusted input. Errors give the key path, the value received and a hint. */
 import * as v from 'valibot'
 import type { SkeinError } from '../base/errors.js'
 import { specError } from './spec-error.js'

@@ -1,7 +1,7 @@
 /** Reuses abort controllers that never aborted. On Node 20, creating a signal costs as much as the rest of a small call. */
 import { anySignal } from './any-signal.js'
 
-/** Calls beyond this many at once create their own controllers. */
+/** The most idle controllers that the pool keeps. When it is empty, `lend` creates a new one. */
 const poolMax = 256
 
 export class Cancellers {
@@ -21,7 +21,7 @@ export class Cancellers {
         if (isLent) controller.abort()
       },
       release: () => {
-        // A signal remembers every signal that was derived from it.
+        // A signal keeps a reference to every signal derived from it, so one that was combined with a parent is not reused.
         const isClean = parent === undefined && !controller.signal.aborted
         if (isLent && isClean && this.#pool.length < poolMax) this.#pool.push(controller)
         isLent = false

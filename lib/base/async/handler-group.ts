@@ -38,7 +38,7 @@ export class HandlerGroup {
     return this.#running > 0
   }
 
-  /** For a running call. Resolves when each other call has ended, or waits here too. */
+  /** Called from inside a running handler call. Resolves when every other call has ended, or is also waiting here. */
   othersEnded(): Promise<void> {
     return new Promise((resolve) => {
       this.#waiting.push(resolve)
@@ -51,7 +51,10 @@ export class HandlerGroup {
   }
 }
 
-/** Waits for a stop that waits for these handlers. One of them waits only for the rest of its group, and the stop goes on. */
+/**
+ * Waits for `stopping`, a shutdown that itself waits for the handlers in `groups`. If the caller is one of those handlers, that
+ * would deadlock. It then waits only for the other calls of its group, and the shutdown continues in the background.
+ */
 export async function awaitStop(stopping: Promise<unknown>, groups: readonly HandlerGroup[]): Promise<void> {
   if (!groups.some(({ isRunning }) => isRunning)) return void (await stopping)
   stopping.catch(() => {}) // thrown below
@@ -59,7 +62,10 @@ export async function awaitStop(stopping: Promise<unknown>, groups: readonly Han
   await (caller === undefined ? stopping : Promise.race([stopping, caller.othersEnded()]))
 }
 
-/** Waits for the whole stop of a peer or client, because the app may exit next. The stop gives up on a handler that awaits it. */
+/**
+ * Waits until a peer or client has stopped completely, because the app may exit next. If the caller is one of the handlers that
+ * the shutdown waits for, this warns and resolves the group's `deadlocked`, so that the shutdown stops waiting for it.
+ */
 export async function awaitHostStop(stopping: Promise<unknown>, groups: readonly HandlerGroup[]): Promise<void> {
   stopping.catch(() => {}) // thrown below
   const caller = groups.some(({ isRunning }) => isRunning) ? await awaitingGroup(groups) : undefined
@@ -75,7 +81,7 @@ export async function awaitHostStop(stopping: Promise<unknown>, groups: readonly
 
 /** The outermost of these groups whose handler awaits this call. */
 export async function awaitingGroup(groups: readonly HandlerGroup[]): Promise<HandlerGroup | undefined> {
-  // By then, the callers have reached their `await`.
+  // Yield first, so that the callers reach their `await` and appear in the async stack trace.
   await setImmediate()
   return awaitingFunctions()
     .flatMap((name) => groups.filter(({ frame }) => frame === name))

@@ -18,8 +18,10 @@ export function checkDecoded<C>(command: C): C {
 }
 
 /**
- * Calls `restore`, and resolves with `unread` if there were chunks and it took none. If it returns while it still reads, as after
- * a forgotten `await`, this waits for the reader. @throws what `restore` throws
+ * Passes a snapshot's chunks to the app's `restore`, and resolves with `unread` if there were chunks and it read none. If
+ * `restore` returns while it is still reading, as after a forgotten `await`, this waits for as long as the reading makes
+ * progress.
+ * @throws what `restore` throws
  */
 export async function restoreFrom(
   chunks: AsyncGenerator<Uint8Array>,
@@ -52,7 +54,7 @@ export async function restoreFrom(
       await next
       await setImmediate()
     }
-    // It has taken the chunks that it needs, without closing the iterator.
+    // `restore` has read the chunks that it needs, without closing the iterator.
     if (!reader.hasEnded && reader.steps === atReturn) return 'read'
     warnProcess(
       'restore returned while it was still reading its snapshot, which can lose confirmed commands; add the missing await',

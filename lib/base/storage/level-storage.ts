@@ -17,7 +17,7 @@ export interface LevelStorageOptions {
   readonly whenDamaged?: 'refuse' | 'empty'
 }
 
-/** A Storage on LevelDB. Its lock on the directory is what keeps two processes apart. */
+/** A key-value store on LevelDB. LevelDB's lock on the directory prevents two processes from using it at once. */
 export class LevelStorage implements Storage {
   readonly #dir: string
   readonly #level: Bytes
@@ -32,9 +32,9 @@ export class LevelStorage implements Storage {
   }
 
   /**
-   * Opens the directory, making it and its parents when they are missing.
-   * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_DIR_IN_USE (another process, or another storage of this one,
-   * holds it), ERR_SKEIN_CORRUPT (not where it is emptied), ERR_SKEIN_STORAGE (the disk is full)
+   * Opens the database, and creates the directory and its parents if they are missing.
+   * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_DIR_IN_USE (this process or another has it open), ERR_SKEIN_CORRUPT
+   * (unless `whenDamaged` is `empty`), ERR_SKEIN_STORAGE (the disk is full)
    */
   static async open(dir: string, { whenDamaged = 'refuse' }: LevelStorageOptions = {}): Promise<LevelStorage> {
     await makeUsable(dir)
@@ -179,7 +179,7 @@ export class LevelStorage implements Storage {
   }
 }
 
-/** Level hands out Buffers; ours are plain arrays, so that equality and JSON look the same for every Storage. */
+/** Converts Level's Buffer to a plain Uint8Array, so that equality and JSON behave the same for every Storage. */
 function plain(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
 }

@@ -9,7 +9,7 @@ export interface Entry {
   readonly value: Uint8Array
 }
 
-/** Keys from `gte` up to but not including `lt`, in byte order; at most `limit`. What is left out is not bounded. */
+/** Keys from `gte` up to but not including `lt`, in byte order, and at most `limit` of them. An omitted field sets no bound. */
 export interface Range {
   readonly gte?: Uint8Array
   readonly lt?: Uint8Array
@@ -27,9 +27,9 @@ export interface BatchOptions {
 }
 
 /**
- * Ordered bytes: keys sort as bytes, `batch` is all or nothing, batches take effect in the order they were called.
- * Every call after `close` rejects with ERR_SKEIN_STOPPED. Arrays handed in must not be changed until the call settles;
- * arrays handed out belong to the caller.
+ * An ordered key-value store. Keys sort bytewise. Batches are atomic, and take effect in the order in which they were called.
+ * Every call after `close` rejects with ERR_SKEIN_STOPPED. Arrays that are passed in must not be changed until the call settles.
+ * Returned arrays belong to the caller.
  */
 export interface Storage extends AsyncDisposable {
   /** @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED */

@@ -1,4 +1,4 @@
-/** Sizes for people. */
+/** Formats byte counts for display. */
 
 /** `512 B`, `64 MiB`, `7.8 GiB`. */
 export function formatMemory(bytes: number): string {

@@ -125,7 +125,10 @@ function hasToJson(value: { toJSON?: unknown }): value is { toJSON(): unknown } 
   return value.constructor !== Object || Object.prototype.propertyIsEnumerable.call(value, 'toJSON')
 }
 
-/** Topics of earlier releases gave the result of `toJSON` to the codec unchecked. What arrived intact then still does. */
+/**
+ * Converts a bigint, ArrayBuffer, Set or Map inside a `toJSON` result to the form that the codec writes. Earlier releases passed
+ * such results in topic messages to the codec unchecked, so values that arrived intact then must still be accepted.
+ */
 function asCodecWrites(value: unknown): unknown {
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : value
   if (types.isArrayBuffer(value)) return new Uint8Array(value)

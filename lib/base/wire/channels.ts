@@ -1,3 +1,8 @@
+/**
+ * The logical channels that share one link, which is an authenticated connection between two peers. Each has its own message size
+ * limit and behaviour under congestion.
+ */
+
 const KiB = 1024
 const MiB = 1024 * KiB
 

@@ -1,3 +1,4 @@
+/** Encodes and decodes MessagePack with msgpackr. Input is treated as untrusted, and is scanned before it is decoded. */
 import { Packr, RESET_BUFFER_MODE } from 'msgpackr/pack'
 import { SkeinBug } from '../assert.js'
 import { messageOf, SkeinError } from '../errors.js'
@@ -25,7 +26,10 @@ const options = {
 
 const packr = new Packr(options)
 const firstBytes = 8192
-/** msgpackr grows its buffer to four times the value. This much stays, so that a transfer's messages all fit the same one. */
+/**
+ * The largest encoder buffer that is kept for reuse. msgpackr grows its buffer to four times the value's size, and this is enough
+ * for every message of a data transfer.
+ */
 const retainedBytesMax = 12 * 1024 * 1024
 
 /**
@@ -37,7 +41,10 @@ export function encode(value: unknown): Uint8Array {
   return Buffer.from(encodeLent(value))
 }
 
-/** As `encode`, but the next encoding overwrites the result. Every few megabytes of new buffers cost V8 a full collection. */
+/**
+ * Like `encode`, but returns a view of a shared buffer, which the next encoding overwrites. This saves an allocation: every few
+ * megabytes of new buffers cost V8 a full garbage collection.
+ */
 export function encodeLent(value: unknown): Uint8Array {
   try {
     const packed = pack(value)

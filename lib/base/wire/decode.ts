@@ -1,3 +1,7 @@
+/**
+ * Composable validators, called readers, for decoded but untrusted data. They work like zod schemas: `object({ id: string })`
+ * checks a value and gives it a type.
+ */
 import { SkeinError } from '../errors.js'
 
 /** Reads an untrusted value as a T, or throws ERR_SKEIN_BAD_MESSAGE with the key path where it is not one. */

@@ -1,3 +1,7 @@
+/**
+ * Splits messages into frames for a link (a connection between two peers), and reassembles them. Each frame names its channel, so
+ * the messages of different channels can be interleaved.
+ */
 import { assert } from '../assert.js'
 import { SkeinError } from '../errors.js'
 import { channelOf, channels, type LinkChannel } from './channels.js'
@@ -68,7 +72,8 @@ export class FrameAssembler {
   readonly #parts = new Map<LinkChannel, { readonly frames: Uint8Array[]; sizeBytes: number }>()
 
   /**
-   * Returns the complete message if this is its final frame. A message of the `rpc` channel is only lent: the next one overwrites it.
+   * Returns the complete message if this is its final frame. A message of the `rpc` channel may be a view of a shared buffer,
+   * which the next one overwrites.
    * @param limitBytes the receiver's limit, if lower than the channel's
    * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if the message is too large or a fragment is too small
    */
@@ -91,7 +96,7 @@ export class FrameAssembler {
   }
 }
 
-/** Holds the largest message of a transfer. */
+/** The size of the shared reassembly buffer. It fits the largest message of a data transfer. */
 const lentBytes = 3 * 1024 * 1024
 let lent: Buffer | undefined
 

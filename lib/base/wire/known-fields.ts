@@ -1,3 +1,4 @@
+/** Forward compatibility between releases: lets a sender mark the new fields of a message that an older receiver may ignore. */
 import { SkeinError } from '../errors.js'
 
 /**

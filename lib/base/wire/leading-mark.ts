@@ -1,4 +1,7 @@
-/** The wire's decoder drops a byte order mark from the start of a long text. Such a key or name would turn into another. Pure. */
+/**
+ * The MessagePack decoder drops a byte order mark (U+FEFF) from the start of a long string, which would turn one key or name into
+ * another. These helpers detect such strings, or encode them so that the mark survives.
+ */
 import { encode } from './codec.js'
 
 /** msgpackr decodes longer texts with `TextDecoder`. That must stay, because stored log entries have to replay as before. */

@@ -1,6 +1,7 @@
 /**
- * Splits a leader's backlogs into pages for its successor. The newest messages of all backlogs go first, so a transfer that is
- * cut short lacks only the oldest, which subscribers are least likely to need. Pure.
+ * A backlog is a buffer of recent messages in the leader's memory. When leadership is handed over, the backlogs are sent to the
+ * successor in pages. The newest messages of all backlogs go first, so an interrupted transfer lacks only the oldest, which
+ * subscribers are least likely to need.
  */
 import { batchBytes, batchMessagesMax } from './topic.js'
 import { type BacklogItem, MessageBacklog } from './topic-backlog.js'
@@ -11,7 +12,7 @@ export interface LabelledBacklog<Label, Item extends BacklogItem> {
 }
 
 export interface BacklogPage<Label = unknown, Item = BacklogItem> {
-  /** Only the first page has these. */
+  /** Each backlog's label and newest message number. Only the first page has these. Items refer to them by index. */
   readonly heads: readonly { readonly label: Label; readonly newest: number }[]
   readonly items: readonly (readonly [head: number, item: Item])[]
 }
@@ -34,7 +35,10 @@ export function toPages<Label, Item extends BacklogItem>(
   return pages
 }
 
-/** @param pages Any number of the first pages. */
+/**
+ * Rebuilds the backlogs.
+ * @param pages The pages from `toPages`, in order. Pages may be missing at the end.
+ */
 export function fromPages<Label, Item extends BacklogItem>(
   pages: readonly BacklogPage<Label, Item>[],
 ): LabelledBacklog<Label, Item>[] {

@@ -1,4 +1,7 @@
-/** The cache's limits, and what callers and the leader exchange. See docs/guides/cache.md. */
+/**
+ * The limits and wire messages of the cache, which the leader keeps in memory. `cacheLevel` is the cluster feature level that it
+ * needs. See docs/guides/cache.md.
+ */
 
 export const cacheLevel = 8
 
@@ -53,13 +56,13 @@ export interface CacheResults {
 export type CacheResult = CacheResults[keyof CacheResults]
 
 /**
- * The leader's permission to store the values of one batch. Each response brings a new pass, and the first batch that shows a pass
- * uses it up. A `set` that the network has delayed therefore stores nothing after its retry, after a later call of its process,
- * after its deadline, or on another leader.
+ * The leader's single-use permit to store the values of one batch. Each response carries a new one in `pass`, and the first batch
+ * that presents it uses it up. A `set` that the network has delayed therefore stores nothing after its retry, after a later call
+ * from its process, after its deadline, or on another leader.
  */
 export interface CacheWritePermit {
   readonly id: string
-  /** The earliest deadline of the batch's sets, in milliseconds after the caller received the pass. */
+  /** The earliest deadline of the batch's sets, in milliseconds after the caller received the permit. */
   readonly ageMsMax: number
 }
 
@@ -69,7 +72,7 @@ export interface CacheBatch {
 }
 
 export interface CacheResponse {
-  /** For the first operations. The others have not run, because the response is full or a `set` had no valid pass. */
+  /** The results of the first operations. The others have not run, because the response is full or a `set` had no valid permit. */
   readonly results: readonly CacheResult[]
   /** Absent below `cacheLevel`. */
   readonly pass?: string

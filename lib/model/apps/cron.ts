@@ -37,7 +37,10 @@ export function timezoneFault(timezone: string): string | undefined {
   }
 }
 
-/** The first matching wall clock time strictly after `afterMs`, or undefined if there is none. Check both texts first. */
+/**
+ * The first matching wall clock time strictly after `afterMs`, or undefined if there is none. Validate the expression and the
+ * time zone first.
+ */
 export function nextCronMs(expression: string, timezone: string, afterMs: number): number | undefined {
   // A fixed offset avoids loading the time zone tables.
   const cron = new Cron(expression, timezone === defaultTimezone ? { utcOffset: 0 } : { timezone })
@@ -50,7 +53,10 @@ export function nextCronMs(expression: string, timezone: string, afterMs: number
   return gapMs === undefined ? next?.getTime() : Math.min(gapMs, next?.getTime() ?? gapMs)
 }
 
-/** One fixed time of day that falls into a gap runs when the gap ends. croner misses a gap that ends on the next day. */
+/**
+ * If daylight saving skips the expression's one fixed time of day, returns the end of that gap, when the job runs instead. croner
+ * misses a gap that ends on the next day.
+ */
 function skippedFixedTimeMs(expression: string, timezone: string, afterMs: number): number | undefined {
   const fields = expression.trim().split(/\s+/)
   if (!fields.slice(0, fields.length > 5 ? 3 : 2).every((field) => /^\d+$/.test(field))) return undefined

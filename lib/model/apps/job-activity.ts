@@ -1,7 +1,7 @@
-/** The progress and the log lines that handlers report, and their limits. They live in the leader's memory. Pure. */
+/** Limits for the progress and log lines that the handlers of queue jobs report. The leader keeps both in memory. */
 
 export const progressBytesMax = 4 * 1024
-/** A list of jobs leaves out a larger progress. */
+/** Job listings omit a progress value that is larger than this. */
 export const listedProgressBytesMax = 256
 /** The log lines of one job, over all its attempts. */
 export const logBytesMax = 16 * 1024

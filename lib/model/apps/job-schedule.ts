@@ -1,10 +1,13 @@
-/** The records of job schedules, and their limits. See docs/guides/job-schedules.md. */
+/**
+ * The records and limits of job schedules, which add a job to a queue by a cron expression or at an interval. See
+ * docs/guides/job-schedules.md.
+ */
 import { isName, type JobPolicy } from './queue.js'
 
-/** The level of schedules, progress, logs and events. */
+/** The feature level that job schedules, progress, logs and events need. */
 export const jobSchedulesLevel = 8
 
-/** In one namespace. */
+/** The maximum number of schedules in one namespace. */
 export const schedulesMax = 100_000
 /** Leaves room for the due time in the ids of its jobs. */
 export const scheduleIdBytesMax = 200
@@ -15,7 +18,7 @@ export type ScheduleTiming = { readonly cron: string; readonly timezone: string 
 /** The first and the last of a series of consecutive scheduled times. */
 export type ScheduleSpan = readonly [fromMs: number, toMs: number]
 
-/** `full`: the job does not fit. `timezone`: the leader's Node does not know the zone. */
+/** Why a due job cannot be added. `full`: there is no capacity for it. `timezone`: the leader's Node.js does not know the zone. */
 export const delayReasons = ['full', 'timezone'] as const
 
 /** All times are on the leader's wall clock. */
@@ -23,7 +26,10 @@ export interface JobScheduleRecord {
   /** `keyIn(namespace, name)`. */
   readonly queue: string
   readonly id: string
-  /** The index of the command that last planned it. A firing must name this, so each plan is carried out once. */
+  /**
+   * The log index of the command that last planned the next run. A command that fires the schedule must match it, so each planned
+   * run happens once.
+   */
   readonly version: number
   readonly timing: ScheduleTiming
   /** These four go into each job, as in `JobRecord`. */
@@ -34,7 +40,7 @@ export interface JobScheduleRecord {
   readonly runsMax: number | undefined
   readonly runs: number
   readonly skipped: number
-  /** The times that it has skipped since it added `lastJob`. */
+  /** The number of scheduled times skipped since `lastJob` was added. */
   readonly skippedInRow?: number
   /** Undefined if the expression matches no further time. */
   readonly dueMs: number | undefined

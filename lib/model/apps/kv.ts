@@ -1,7 +1,7 @@
 /** The records of the key-value table, and the limits of its transactions and lifetimes. */
 import type { InNamespace } from '../tenants/namespace.js'
 
-/** The most checks, and the most writes, of one transaction. Applying that many holds a manager for a few milliseconds. */
+/** The maximum number of checks, and of writes, in one transaction. Applying that many blocks a manager for a few milliseconds. */
 export const transactionItemsMax = 1_000
 /** All keys and values of one transaction. The rest of a command's 1.5 MiB is left for the operations. */
 export const transactionBytesMax = 1.25 * 1024 * 1024

@@ -1,4 +1,8 @@
-/** The records behind locks, singletons, leader work and schedules. See docs/concepts/internals/leases.md. */
+/**
+ * The replicated records behind distributed locks and duties. A duty is a singleton, a cron job or an `onLeader` callback. A
+ * process opens a lease, and queues for a name with a claim, which its ticket identifies. A granted claim gets a `fence`: a
+ * fencing token that increases with each grant. "Level" means the cluster's feature level. See docs/concepts/internals/leases.md.
+ */
 import { defaultNamespace, type InNamespace } from '../tenants/namespace.js'
 
 /** A process keeps its lease alive by renewing it with the leader. Everything that the process claimed ends with the lease. */
@@ -16,13 +20,16 @@ export interface LeaseRecord extends InNamespace {
   readonly fenceBase: number
   /** The id of the task in which the process works on a queue. Needs level 6. */
   readonly task?: string
-  /** The workers and the tickets of schedules that have announced a stop, and may still run work. Needs level 8. */
+  /**
+   * The queue workers, and the claim tickets of cron jobs, that have announced a stop but may still be running work. Needs level
+   * 8.
+   */
   readonly stopping?: readonly string[]
-  /** A handler can block the renewals, and its worker follows the rules for that. Needs level 8. */
+  /** Set if a job handler may block the lease's renewals, and its worker follows the rules for such handlers. Needs level 8. */
   readonly mayBlock?: true
 }
 
-/** The level of announced stops, reservations and promotion. */
+/** The feature level that announced stops, job reservations and promotion need. */
 export const handBackLevel = 8
 
 /** How long the jobs of an expired lease wait for their holder. */
@@ -33,7 +40,7 @@ export const reserveMs = {
   closed: 5_000,
 } as const
 
-/** The lease under which a job is retried after this one has expired. */
+/** The lease duration with which a job is retried after a lease of `ttlMs` has expired. */
 export function longerLeaseMs(ttlMs: number): number {
   return Math.min(6 * ttlMs, 600_000)
 }
@@ -62,7 +69,7 @@ export interface ClaimRequest {
 /** One place in the queue for a name. */
 export interface LeaseClaim extends ClaimRequest, InNamespace {
   readonly node: string
-  /** The index of the command that asked, which orders the queue. */
+  /** The log index of the command that made the claim, which orders the queue. */
   readonly version: number
   /** When the claim began to wait, or was granted. */
   readonly sinceMs: number
@@ -112,7 +119,7 @@ export interface SkippedRange extends ScheduledRange {
 export interface DutyRecord extends InNamespace {
   readonly name: string
   readonly kind: ClaimKind
-  /** When a holder first brought this timetable. Earlier times do not count as missed. */
+  /** When a holder first registered this timetable. Earlier times do not count as missed. */
   readonly sinceMs: number
   /** Newest first. */
   readonly runs: readonly WorkRun[]
@@ -131,7 +138,10 @@ export function leaseId(nonce: string, version: number): string {
   return `${nonce}.${version}`
 }
 
-/** What the tables file a name or a ticket under. Neither has control characters, so no key of `default` looks like a tenant's. */
+/**
+ * The table key for a name or ticket in a namespace. Neither contains control characters, so keys in `default` cannot collide
+ * with those of other namespaces.
+ */
 export function keyIn(namespace: string | undefined, text: string): string {
   return namespace === undefined || namespace === defaultNamespace ? text : `\x01${namespace}\x01${text}`
 }

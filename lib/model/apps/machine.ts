@@ -1,7 +1,10 @@
-/** The replicated records of an app's state machines. The cluster stores only bytes; `machines/` runs the app's code on them. */
+/**
+ * The replicated records and limits of an app's state machines. Each is stored as a checkpoint (a snapshot of its state) and a
+ * tail (the commands since then). The cluster stores only bytes; `features/machines` runs the app's code on them.
+ */
 import { defaultNamespace, type InNamespace } from '../tenants/namespace.js'
 
-/** In `default`. Every manager holds each machine's checkpoint and tail in memory. */
+/** The limit for the `default` namespace. Every manager holds each machine's checkpoint and tail in memory. */
 export const machinesMax = 64
 /** An encoded command must fit in one log entry. A query and a result have the same limit. */
 export const messageBytesMax = 1024 * 1024
@@ -17,7 +20,7 @@ const dueBytesMin = 256 * 1024
 /** Leaves room for the commands that arrive while a large checkpoint is written. */
 const dueBytesMax = tailBytesMax / 4
 
-/** For all tenants together. */
+/** The limit for all other namespaces together. */
 export const tenantsMachinesMax = 1_024
 
 export interface MachineRecord extends InNamespace {
@@ -40,10 +43,10 @@ export interface MachineRecord extends InNamespace {
   readonly digest?: MachineDigest
 }
 
-/** The first level with digests and versions. */
+/** The feature level that digests and code versions need. */
 export const digestLevel = 5
 
-/** What the commands after `from` up to `to` gave on the manager that acknowledged them. */
+/** A digest of the outcome of the commands after `from` up to `to`, computed by the manager that acknowledged them. */
 export interface MachineDigest {
   readonly from: number
   readonly to: number
@@ -87,7 +90,7 @@ export function plainName(key: string): string {
   return key.slice(key.indexOf('/') + 1)
 }
 
-/** Undefined in `default`. */
+/** The namespace in a machine key, or undefined for `default`. */
 export function tenantOf(key: string): string | undefined {
   return key.includes('/') ? key.slice(0, key.indexOf('/')) : undefined
 }

@@ -1,11 +1,11 @@
 /**
- * A client numbers the request ids of its puts, as `PREFIX~NUMBER`. Puts with consecutive ids that arrive together form a *run*,
- * which is encoded, proposed and remembered once.
+ * Batching of key-value puts. A client numbers the request ids of its puts, as `PREFIX~NUMBER`. Puts with consecutive ids that
+ * arrive together form a "run", which is encoded, proposed to Raft and recorded for deduplication as one item.
  */
 
 export const putRunsLevel = 8
 
-/** A prefix has the numbers below this, which bounds the runs that a look-up has to search. */
+/** The number of ids per prefix. It bounds the runs that a lookup has to search. */
 export const numbersPerPrefix = 256
 
 export interface NumberedId {
@@ -36,7 +36,7 @@ export function numberedIds(newPrefix: () => string): () => string {
   }
 }
 
-/** The puts from `from` on whose ids continue its own. Undefined if there is no second one. */
+/** The run of puts with consecutive ids that starts at index `from`. Undefined if it would have fewer than two puts. */
 export function runAt<Put extends readonly [id: string, ...unknown[]]>(
   puts: readonly Put[],
   from: number,

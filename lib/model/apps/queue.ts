@@ -1,7 +1,10 @@
-/** The records of job queues, and their limits. See docs/concepts/internals/leases.md. */
+/**
+ * The replicated records and limits of job queues. A worker takes a job under its lease, and the job's hold records that. The
+ * hold's `turn` is the id of the request that took the job. See docs/concepts/internals/leases.md.
+ */
 import type { InNamespace } from '../tenants/namespace.js'
 
-/** The level of cancelling, replacing, rates, stacks and late successes. */
+/** The feature level needed for cancelling and replacing jobs, rate limits, stack traces and late successes. */
 export const jobControlLevel = 6
 
 /** The states of a job in a queue. */
@@ -23,7 +26,7 @@ export interface QueueTotals {
   readonly dead: number
 }
 
-/** The level from which jobs have `addedIn`, and skipped times are counted for problems and metrics. */
+/** The feature level from which jobs have `addedIn`, and skipped schedule times are counted for alerts and metrics. */
 export const jobHistoryLevel = 9
 
 export const settingNames = ['concurrencyMax', 'keepCompleted', 'keepDead', 'keepMs', 'rateMax', 'rateWindowMs'] as const
@@ -32,11 +35,11 @@ export const settingNames = ['concurrencyMax', 'keepCompleted', 'keepDead', 'kee
 export interface QueueRecord extends InNamespace, QueueTotals {
   readonly name: string
   readonly nextSeq: number
-  /** The times that its schedules have skipped. */
+  /** How many scheduled times the queue's schedules have skipped. */
   readonly skipped?: number
   readonly isPaused: boolean
   readonly settings: { readonly [Name in (typeof settingNames)[number]]?: number }
-  /** The recent starts of a queue with a rate, oldest first. */
+  /** The recent job starts of a rate-limited queue, oldest first. */
   readonly starts?: readonly (readonly [atMs: number, count: number])[] | undefined
 }
 
@@ -52,7 +55,7 @@ export interface JobError {
   readonly node: string
   readonly reason: (typeof errorReasons)[number]
   readonly message: string
-  /** '' stands for the stack of the next error. */
+  /** The stack trace. '' means that it equals that of the next error. */
   readonly stack?: string
 }
 
@@ -83,7 +86,7 @@ export interface JobReservation {
 export interface JobHold {
   readonly lease: string
   readonly node: string
-  /** The id of the exchange that took the job. An end must name it, so an older attempt cannot end a newer one. */
+  /** The id of the request that took the job. A reported outcome must include it, so an older attempt cannot end a newer one. */
   readonly turn: string
   /** Set once the hold is revoked: the group that the attempt still occupies, or ''. */
   readonly group?: string
@@ -119,31 +122,36 @@ export interface JobRecord {
   readonly result: string
 }
 
-/** A job as it travels to the log. Empty `data` stands for undefined. */
+/** A new job in the compact form that is sent to the Raft log. Empty `data` means undefined. */
 export type NewJob = readonly [id: string, data: Uint8Array, delayMs: number, priority: number, group: string, policy: JobPolicy]
 
-/** `final` allows no retry. `released` and `unstarted` come from a worker that stops, and are no failures. */
+/**
+ * How an attempt can end. `final` is a failure that allows no retry. `released` and `unstarted` come from a worker that is
+ * stopping, and do not count as failures.
+ */
 export const endOutcomes = ['completed', 'failed', 'final', 'timeout', 'released', 'unstarted'] as const
 
 /** Limits for the whole cluster. Every manager holds all jobs in memory. */
 export const jobsMax = 1_000_000
 export const jobsBytesMax = 256 * 1024 * 1024
-/** In one namespace. One response lists them all. */
+/** The limit per namespace. One response must list them all. */
 export const queuesMax = 1_000
 export const dataBytesMax = 1024 * 1024
 export const resultBytesMax = 256 * 1024
 /** The keys and values of a handler's commit. With the result they fit into one command. */
 export const commitBytesMax = 1024 * 1024
-/** Of a queue's name, a job's id and a group. */
+/** Applies to queue names, job ids and group names. */
 export const nameBytesMax = 256
-/** Applying this many jobs holds a manager for a few milliseconds. */
+/** Applying this many jobs blocks a manager for a few milliseconds. */
 export const jobsPerCommand = 1_000
 export const errorCharsMax = 500
 export const stackCharsMax = 2_000
 export const defaultRateWindowMs = 1_000
 export const delayMsMax = 365 * 24 * 3_600_000
 
-/** Apply trims by these, so a change needs a new level. */
+/**
+ * The default retention of finished jobs. Every manager uses it when applying the log, so changing it needs a new feature level.
+ */
 export const defaultKeep = { keepCompleted: 10_000, keepDead: 10_000, keepMs: 24 * 3_600_000 } as const
 
 /** The whole numbers that each option takes. */
@@ -190,7 +198,7 @@ export function isPolicy(value: unknown): value is JobPolicy {
   return isInRange('attemptsMax', value[0]) && isInRange('backoffMs', value[1]) && isInRange('backoffMaxMs', value[2]) && hasLimit
 }
 
-/** Written out, because a schema would cost more than the rest of adding a job. */
+/** Validates by hand, because a schema would cost more than the rest of adding a job. */
 export function isNewJob(value: unknown): value is NewJob {
   if (!Array.isArray(value) || value.length !== 6) return false
   const [id, data, delayMs, priority, group, policy] = value as readonly unknown[]

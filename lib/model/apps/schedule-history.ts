@@ -1,9 +1,12 @@
-/** Decides which times of a schedule may still start. Pure. */
+/**
+ * Decides from a cron job's history which of its scheduled times may still start. The times that have already started are stored
+ * as a few ranges, or spans.
+ */
 import type { DutyRecord, ScheduledRange } from './lease.js'
 
 /** One high-water mark would be enough for safety. But a clock that once jumped a year ahead would then block the whole year. */
 const spansMax = 8
-/** A run that kills its process would otherwise kill every peer in turn, without end. */
+/** Limits the attempts at one scheduled time. A run that kills its process would otherwise kill every peer in turn, for ever. */
 const startsMax = 5
 
 /** Adds a span. Beyond `spansMax`, closes the smallest gap, so the result always covers at least what was added. */

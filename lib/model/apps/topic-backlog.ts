@@ -11,7 +11,7 @@ export function backlogBytesOf({ data }: BacklogItem): number {
   return data.length + messageBytes
 }
 
-/** A queue of messages within `backlogMax`. Messages are numbered from 1. Pure. */
+/** A bounded buffer of pub/sub messages, numbered from 1. It drops the oldest to stay within `backlogMax`. */
 export class MessageBacklog<Item extends BacklogItem> {
   readonly #items = new Map<number, Item>()
   #newest = 0

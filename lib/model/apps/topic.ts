@@ -1,4 +1,4 @@
-/** The messages of topics, and their limits. */
+/** The wire format and limits of pub/sub topics. The leader keeps a backlog of recent messages, which subscribers long-poll. */
 import type { NamespaceRef } from '../tenants/namespace.js'
 
 export const messageBytesMax = 1024 * 1024
@@ -30,7 +30,7 @@ export const tenantsBacklogBytesMax = 64 * 1024 * 1024
 /** The leader answers a waiting poll after this time at the latest. */
 export const pollMs = 20_000
 
-/** The level from which a leader hands its recent messages and queue events over to its successor. */
+/** The feature level from which a leader hands its recent messages and queue events over to its successor. */
 export const handoverLevel = 9
 
 /** A leader numbers the messages of a namespace from 1, unless it continues its predecessor's after a handover. */

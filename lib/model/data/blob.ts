@@ -1,4 +1,7 @@
-/** Blobs are bytes that travel between nodes. The log holds their digests and holders, never the bytes. */
+/**
+ * A blob is an image layer, an image configuration or uploaded files, stored on nodes and identified by its digest. The Raft log
+ * records only the metadata and which nodes hold a replica, never the bytes.
+ */
 
 import type { TaskTemplate } from '../spec/service.js'
 import type { InNamespace } from '../tenants/namespace.js'
@@ -7,7 +10,7 @@ export const blobsLevel = 5
 export const blobDigestForm = /^sha256:[0-9a-f]{64}$/
 export const expectedBlobDigest = 'sha256: and 64 hexadecimal digits'
 export const blobBytesMax = 32 * 1024 ** 3
-/** The leader looks at every blob after a change. At this number that takes some tens of milliseconds. */
+/** The leader scans every blob record after a change. At this number that takes some tens of milliseconds. */
 export const blobsMax = 50_000
 /** A blob that nothing uses is kept this long after its upload, for the deploy that follows. */
 export const blobReservedMs = 3_600_000
@@ -18,19 +21,22 @@ export interface StoredBlob extends InNamespace {
   readonly id: string
   readonly digest: string
   readonly sizeBytes: number
-  /** The key of the blob's pieces, encrypted like a secret with this id. */
+  /** The encryption key of the blob's chunks, itself encrypted like a secret with this id. */
   readonly sealed: Uint8Array
   /** Until then the blob is kept although nothing uses it. */
   readonly reservedUntilMs: number
-  /** The ids of the nodes that have a whole copy. */
+  /** The ids of the nodes that have a complete replica. */
   readonly holders: readonly string[]
-  /** The SHA-256 of the encrypted bytes. It names a copy, which a holder can thus verify without the key. Absent until the upload ends. */
+  /**
+   * The SHA-256 of the encrypted bytes. Replicas are named after it, so a node can verify one without the key. Absent until the
+   * upload ends.
+   */
   readonly file?: string | undefined
   /** The node that receives the upload. */
   readonly uploadAt?: string | undefined
   /** Set if the blob is the configuration of an image. The leader has read these facts from the blob. */
   readonly image?: ImageFacts | undefined
-  /** The record comes from a backup, and no node has shown a copy since. */
+  /** The record comes from a backup, and no node has reported a replica since. */
   readonly isRestored?: true | undefined
 }
 
@@ -44,16 +50,19 @@ export interface ImageFacts {
 
 /** The replicated record of a name in the built-in registry. */
 export interface ImageTag extends InNamespace {
-  /** With its tag, as `tagName` spells it. */
+  /** The image name including its tag, as formatted by `tagName`. */
   readonly name: string
   /** The blob of the image's configuration. */
   readonly digest: string
   readonly updatedAtMs: number
-  /** A build made the tag. Such a tag goes when nothing else keeps its image; a pushed tag stays until it is removed. */
+  /**
+   * True if a build made the tag. Such a tag is deleted when nothing else keeps its image; a pushed tag stays until it is
+   * removed.
+   */
   readonly isBuilt: boolean
 }
 
-/** The blobs that a task names. An image stands for its layers too. */
+/** The digests of the blobs that a task refers to. An image's layers are implied by its digest, and not listed. */
 export function blobsOfTask(task: Pick<TaskTemplate, 'localImage' | 'files' | 'mounts'>): readonly string[] {
   return [...[task.localImage?.stored ?? []].flat(), ...digestsOfFiles(task)]
 }
@@ -62,7 +71,7 @@ export function digestsOfFiles({ files, mounts = [] }: Pick<TaskTemplate, 'files
   return [files, ...mounts.map((mount) => (mount.type === 'files' ? mount.digest : undefined))].flatMap((each) => each ?? [])
 }
 
-/** As people see a digest. */
+/** Abbreviates a digest for display: `sha256:` and 12 digits. */
 export function shortDigest(digest: string): string {
   return digest.slice(0, 19)
 }

@@ -1,4 +1,4 @@
-/** Configs are payloads that both tasks and operators may read. */
+/** A config is a stored file that tasks receive, as in Docker Swarm. Unlike a secret, operators may read it too. */
 import type { PayloadHead } from './payload.js'
 
 /** The replicated record. */

@@ -1,6 +1,6 @@
 /**
- * How a copy lies in an engine. Labels cannot be added to a volume, so a complete copy gets a second, empty volume whose label
- * describes it.
+ * How volume snapshots ("copies" in the API) are stored in Docker. Each is a volume of its own. Docker cannot add labels to an
+ * existing volume, so a complete snapshot gets a second, empty volume whose label describes it.
  */
 
 export const copyPrefix = 'skein-copy-'
@@ -19,7 +19,10 @@ export function holdsCopy(volume: string): boolean {
   return volume.startsWith(copyPrefix)
 }
 
-/** Begins the id of a copy that an off-site run reads. Such a copy counts towards no quota, and lasts as long as its reader. */
+/**
+ * The id prefix of a temporary snapshot that an off-site backup reads. It counts towards no quota, and lasts as long as its
+ * reader.
+ */
 export const runCopyPrefix = 'backup-'
 
 export function isRunCopy({ id }: { readonly id: string }): boolean {

@@ -1,4 +1,4 @@
-/** Finds the data that a service loses sight of when a mount changes. Pure. */
+/** Warns when an update changes a service's mounts so that its tasks no longer see their existing data. */
 
 import { resolveServiceSpec } from '../spec/resolve-service.js'
 import type { ServiceSpec } from '../spec/service.js'

@@ -1,4 +1,8 @@
-/** Reads from a Dockerfile what decides how it is built. The engine reports syntax errors. Pure. @see Docker's "Dockerfile reference" */
+/**
+ * Parses a Dockerfile just enough to find its base images, their registries, its build arguments, and whether it needs BuildKit.
+ * Syntax errors are left for the Docker engine to report.
+ * @see Docker's "Dockerfile reference"
+ */
 import { readImage } from './image.js'
 
 export interface DockerfileInfo {
@@ -123,7 +127,7 @@ function instructionsOf(lines: readonly string[], continuation: string): readonl
     const firstWord = all.findIndex((word) => !word.startsWith('--'))
     const flags = all.splice(0, firstWord === -1 ? all.length : firstWord)
     const before = at
-    // Without its closing line, `<<` is the shell's: a shift, for example.
+    // `<<` without a closing line is not a heredoc but shell syntax, such as a bit shift.
     for (const end of Object.hasOwn(classicFlags, name) ? heredocEnds(all) : [])
       at = lines.findIndex((each, index) => index >= at && each.replace(/^\t+/, '') === end) + 1 || at
     const rest = text.slice(matches[matches.length - all.length]?.index ?? text.length)

@@ -1,4 +1,7 @@
-/** The lines that tell what a command does to data, for the commands that stop or move tasks. */
+/**
+ * Formats the preview of what happens to services' data, for commands that stop or move tasks. A "fate" is the outcome for one
+ * storage location, such as kept, moved or erased.
+ */
 
 import { isSkeinError } from '../../base/errors.js'
 import { withNamespaceFlag } from '../tenants/namespace-flag.js'
@@ -7,7 +10,10 @@ import type { DataFate, DataOperation } from './fates.js'
 /** A service with many replicas would fill the screen. */
 const linesMax = 10
 
-/** Empty if the cluster cannot tell, as below feature level 8, because the command itself must not fail for that. */
+/**
+ * Asks the cluster for the preview. Returns no lines if that fails, as it does below feature level 8, so that the command itself
+ * can proceed.
+ */
 export async function dataLinesOf<Options>(
   volumes: { plan(operation: DataOperation, o: Options): Promise<readonly DataFate[]> },
   operation: DataOperation,

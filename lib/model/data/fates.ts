@@ -1,4 +1,7 @@
-/** The one table of what each operation does to each kind of location. A new kind or operation does not compile without its cells. */
+/**
+ * The table of what each operation (a restart, a drain and so on) does to the data in each kind of storage. That outcome is the
+ * data's "fate". The types require an entry for every combination. See docs/reference/data-fates.md.
+ */
 
 import type { PlaceKind, StorageLocation } from './storage-locations.js'
 
@@ -55,12 +58,13 @@ export interface DataFate {
   readonly nodeName: string
   /** The name under which `volumes` knows the data, if it has a binding. */
   readonly volume?: string
-  /** The same in a sentence, with the way back. */
+  /** A sentence that describes the outcome, and how to recover the data. */
   readonly text: string
 }
 
 type Row = Readonly<Record<DataOperation, Fate>>
 
+/** For data with a binding: a record of which node has the data, which keeps the task on that node. */
 const bound: Row = {
   restart: 'kept',
   update: 'kept',
@@ -89,7 +93,7 @@ const ofImage: Row = {
   backup: 'named',
 }
 
-/** No binding holds such data. A slot returns to its last node if it can, and otherwise gets another node's data. */
+/** For data on a node that has no binding. A replica returns to its last node if it can, and otherwise sees another node's data. */
 const ofNode: Row = {
   ...bound,
   'start-first': 'named',

@@ -1,4 +1,7 @@
-/** Files that travel with a service: their limits, and the names of the copies that tasks may write. Pure. */
+/**
+ * Limits and names for the files that a client uploads with a service, either as a mount or as the code of a process. For a
+ * writable mount, the node keeps a "copy" of the files in a Docker volume, which tasks may change.
+ */
 import { createHash } from 'node:crypto'
 import type { TaskTemplate } from '../spec/service.js'
 import { type Scoped, scopeOf } from '../tenants/scope.js'
@@ -14,8 +17,8 @@ export interface FilesLimit {
 }
 
 /**
- * A node compares a mount with its new version while the task is down, so a higher limit would lengthen that gap. The code of a
- * process is unpacked beforehand, and must have room for its dependencies.
+ * A node compares a mount with its new version while the task is down, so a higher limit would lengthen the downtime. The code of
+ * a process is unpacked beforehand, and its limit must allow for dependencies.
  */
 export const filesLimits = {
   mount: { bytesMax: 100 * 2 ** 20, entriesMax: 20_000 },
@@ -39,7 +42,7 @@ export type FilesReport =
 /** An event holds 300 characters. */
 export const reportedPathsMax = 5
 
-/** False for a path that a client has yet to send. */
+/** Distinguishes the digest of uploaded files from a local path that the client has yet to upload. */
 export function isDigest(text: string): boolean {
   return blobDigestForm.test(text)
 }
@@ -48,7 +51,7 @@ export function isUnsent({ digest, copy }: FilesMount): boolean {
   return digest === undefined && copy === undefined
 }
 
-/** The key path of the first files that are still a path of the caller's host. */
+/** The first spec field, such as `task.files`, that still names a local path that has not been uploaded. */
 export function unsentPathOf({ files, mounts }: Pick<TaskTemplate, 'files' | 'mounts'>): string | undefined {
   if (typeof files === 'string' && !isDigest(files)) return 'task.files'
   const index = Array.isArray(mounts) ? mounts.findIndex((mount) => mount?.type === 'files' && isUnsent(mount)) : -1
@@ -67,7 +70,9 @@ export function copyNameOf(owner: string, path: string): string {
   return [owner, ...segments.map((segment) => segment.replace(/^\.\.$|[^-\w.]+/g, escaped))].join('/')
 }
 
-/** A copy is bound to its node as a directory is, under this path. No node has such a directory. */
+/**
+ * The virtual path under which the cluster records which node has a copy, as it does for a host directory. It exists on no node.
+ */
 export function copyPathOf(copy: string): string {
   return copiesRoot + copy
 }

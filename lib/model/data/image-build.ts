@@ -32,7 +32,7 @@ export interface BuildOutput {
   readonly end?: { readonly digest?: string; readonly failure?: string; readonly saved?: SavedBuild }
 }
 
-/** A built image that waits on its node to be sent as blobs. */
+/** A built image that is still on the build node, waiting to be uploaded to the cluster's blob store. */
 export interface SavedBuild {
   /** The digest of the image's configuration. */
   readonly digest: string

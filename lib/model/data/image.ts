@@ -1,4 +1,7 @@
-/** Image references and registry logins. @see The reference grammar of the OCI distribution project */
+/**
+ * Parses image references, and defines the stored registry credentials.
+ * @see The reference grammar of the OCI distribution project
+ */
 
 import { driverPhrases } from '../legacy-text/tasks.js'
 import { type InNamespace, inNamespace } from '../tenants/namespace.js'
@@ -39,7 +42,7 @@ export interface Credentials {
 /** With this user name, a credential helper gives a refresh token, which only an engine can exchange. */
 export const tokenUser = '<token>'
 
-/** The replicated record of a login. */
+/** The replicated record of the credentials for one registry. */
 export interface RegistryLogin {
   /** See `loginIdOf`. */
   readonly id: string
@@ -86,7 +89,7 @@ export function parseImage(image: string, path = 'task.image'): ImageReference {
   throw invalidSpecError(path, message, image)
 }
 
-/** One spelling for all references to the same image. A digest makes the tag irrelevant. */
+/** Normalises a reference, so that equivalent references compare equal. A digest replaces the tag. */
 export function canonicalImage({ registry, repository, tag, digest }: ImageReference): string {
   return `${registry}/${repository}${digest === undefined ? `:${tag}` : `@${digest}`}`
 }
@@ -109,7 +112,7 @@ export function isLoopbackRegistry(registry: string): boolean {
   return /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/.test(registry)
 }
 
-/** Explains why a registry did not deliver or take an image, with a hint. */
+/** Explains why a pull or push failed, and what to do. */
 export function registryErrorMessage(
   registry: string,
   { type, why }: { readonly type: string; readonly why: string },

@@ -4,18 +4,21 @@ import { crc32 } from 'node:zlib'
 import type { StackRef } from '../stacks/stack-node.js'
 import type { BackupHistory, KnownBackup } from './off-site.js'
 
-/** Twice what the default retention keeps. Each entry has a number for every volume. */
+/** Twice the number of backups that the default retention keeps. Each entry stores a checksum for every volume. */
 const knownMax = 30
 
 /** From this feature level on, the newest backup of each bound volume stays on record, however old it is. */
 export const lastCopiesLevel = 9
 
-/** Stands for a binding in the cluster's record of a backup. */
+/**
+ * Identifies a volume in a backup's record. It is a checksum of the name of the volume's binding (the record of its node), not of
+ * its data.
+ */
 export function checksumOf({ binding }: { readonly binding: string }): number {
   return crc32(binding)
 }
 
-/** Stands for a project path in the same record. */
+/** Identifies a path of a Compose project in a backup's record. */
 export function checksumOfFiles({ namespace = '', stack, path }: StackRef & { readonly path: string }): number {
   return crc32(`${namespace}/${stack}:${path}`)
 }
@@ -31,8 +34,10 @@ export function knownBackups({ known, good, saved = [] }: BackupHistory): readon
 }
 
 /**
- * Incomplete backups never push out the newest complete one, which may be the only backup of a volume.
- * @param needed The checksums of project files and volumes. A complete backup may lack them, so their newest holders stay too.
+ * Adds a backup and trims the list to `knownMax`. The newest complete backup always stays, because it may be the only backup of a
+ * volume.
+ * @param needed The checksums of project files and volumes. A complete backup may lack them, so the newest backup of each stays
+ * too.
  */
 export function withBackup(
   known: readonly KnownBackup[],

@@ -6,7 +6,7 @@ export type Mount = VolumeMount | BindMount | TmpfsMount | FilesMount
 export interface VolumeMount {
   /** A volume of the engine, which outlives the task if it has a name. */
   readonly type: 'volume'
-  /** The volume's name. Left out: an anonymous volume, which is retired when its task ends. */
+  /** The volume's name. Omit it for an anonymous volume, which is retired (kept for a limited time) when its task ends. */
   readonly source?: string
   /** The absolute path in the container. */
   readonly target: string

@@ -1,4 +1,7 @@
-/** The schedule of off-site backups, and what the cluster remembers of their runs. Times are on the wall clock. Pure. */
+/**
+ * The schedule and history of off-site backups, and the calculation of when the next one is due. A "run" is one backup, and the
+ * target is where backups are stored. Times are on the wall clock.
+ */
 import { nextCronMs } from '../apps/cron.js'
 
 /** How to reach an S3 server. A field that is left out comes from its environment variable. */
@@ -30,16 +33,16 @@ export interface Retention {
 
 export interface ScheduleRecord {
   readonly id: string
-  /** The target, its credentials, and the key of the runs. */
+  /** The target, its credentials and the backup encryption key, all encrypted. */
   readonly sealed: Uint8Array
-  /** Tells targets apart without naming them. */
+  /** An opaque id of the target, which does not reveal its address. */
   readonly target: string
   readonly cron: string
   readonly timezone: string
   readonly keep: Retention
   /** `false` while retention is off. Otherwise absent. */
   readonly prune?: boolean
-  /** Since when these times apply to this target. */
+  /** When this schedule took effect for this target. */
   readonly sinceMs: number
   readonly updatedAtMs: number
   readonly isPaused: boolean
@@ -50,7 +53,7 @@ export interface KnownBackup {
   readonly run: string
   readonly target: string
   readonly atMs: number
-  /** The checksums of the bindings' names. */
+  /** Identifies the volumes in the backup, by the checksums of their binding names. */
   readonly saved: readonly number[]
   /** For each entry of `saved`, how long its tasks were paused. */
   readonly pausesMs?: readonly number[]
@@ -71,7 +74,7 @@ export interface BackupHistory {
   readonly ended?: { readonly atMs: number; readonly failure: string; readonly failures: number }
   /** The end of the last scheduled run that was complete. */
   readonly succeeded?: { readonly run: string; readonly atMs: number }
-  /** `damaged` names the run that has failed, in case its mark could not be written. */
+  /** The last verification. `damaged` names the backup that failed it, in case the backup itself could not be marked as damaged. */
   readonly verified?: { readonly atMs: number; readonly failure: string; readonly damaged?: string }
   readonly pruned?: { readonly atMs: number; readonly failure: string }
   /** The bindings whose backup script has last run a pipeline without pipefail. */
@@ -83,11 +86,14 @@ export const pipefailLevel = 8
 export const scheduleId = 'backup schedule'
 export const scheduleDefaults = { cron: '0 3 * * *', keep: { last: 3, daily: 7, weekly: 4 } } as const
 
-/** The pauses after the first failures in a row. Each attempt pauses tasks, so later attempts keep to the schedule. */
+/**
+ * The retry delays after the first consecutive failures. Each attempt pauses tasks, so later attempts wait for the next scheduled
+ * time.
+ */
 const retriesMs = [60_000, 300_000, 1_500_000]
 /** A run may begin this late, as after an election. */
 const lateMs = 60_000
-/** A verification may hold a run up for this long. */
+/** A verification may delay a backup by this long. */
 const heldMs = 3_600_000
 
 /** An empty variable counts as unset. */
@@ -102,7 +108,10 @@ export function s3From(env: Readonly<Record<string, string | undefined>>, input:
   }
 }
 
-/** When the next run begins. A time that passed without a leader is made up once. Infinity while the schedule is paused. */
+/**
+ * When the next backup begins. Times that were missed without a leader cause one catch-up backup. Infinity while the schedule is
+ * paused.
+ */
 export function nextRunMs(schedule: ScheduleRecord, { running, ended }: BackupHistory, wallMs: number): number {
   // A record from the future was written under a wrong clock. One run replaces it.
   const isSetBack = (atMs: number): boolean => atMs > wallMs + lateMs
@@ -110,7 +119,7 @@ export function nextRunMs(schedule: ScheduleRecord, { running, ended }: BackupHi
   if (schedule.isPaused) return dueMs
   if (running || isSetBack(ended?.atMs ?? 0)) return 0
   if (!ended?.failure) return dueMs
-  // The operator may just have mended the credentials.
+  // The schedule has changed since the failure, perhaps to fix the credentials, so retry at once.
   if (schedule.updatedAtMs > ended.atMs && !isSetBack(schedule.updatedAtMs)) return 0
   return Math.min(dueMs, ended.atMs + (retriesMs[ended.failures - 1] ?? Number.POSITIVE_INFINITY))
 }

@@ -1,11 +1,14 @@
-/** Tells a user what becomes of the data at a location, and the way back. Pure. */
+/**
+ * Messages that tell a user what an operation does to a task's data (its "fate"), and how to recover the data. A retired volume
+ * is one that no task uses any more, and that is kept for a limited time.
+ */
 
 import type { ResolvedServiceSpec } from '../spec/service.js'
 import { type Fate, fateOf } from './fates.js'
 import { type PlaceKind, type StorageLocation, storageLocationsOf } from './storage-locations.js'
 import { bindCommand } from './volume.js'
 
-/** Nothing that a user would miss lies at such a location. */
+/** These kinds of storage hold nothing that a user would miss. */
 const unreported: readonly PlaceKind[] = ['system', 'scratch', 'upload']
 
 export function isReported({ kind }: StorageLocation): boolean {
@@ -70,7 +73,10 @@ export function imageWarning(
   return loose ?? warningFor('inner', 'is no part of the mount around it, and is retired with the service')
 }
 
-/** Compares two inventories, and names what tasks have written and will no longer see. */
+/**
+ * Compares the storage locations of two versions of a spec, and warns about written data that tasks will no longer see.
+ * @param declared The image's VOLUME paths.
+ */
 export function remountWarnings(
   from: ResolvedServiceSpec,
   to: ResolvedServiceSpec,

@@ -1,4 +1,4 @@
-/** The files of a project directory that a service in Compose mode only reads. Pure. */
+/** Lists a Compose-mode service's read-only bind mounts whose source is inside the Compose project directory. */
 
 import { posix } from 'node:path'
 import type { ResolvedServiceSpec } from '../spec/service.js'

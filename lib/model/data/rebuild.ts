@@ -1,4 +1,7 @@
-/** A cluster that was founded from an off-site run, and the bindings whose data has yet to return. */
+/**
+ * Records for disaster recovery, in which a new cluster is bootstrapped from an off-site backup. A binding records which node has
+ * a volume's data. It is marked as lost until that data has been restored.
+ */
 
 import { lostEnding } from '../legacy-text/markers.js'
 import type { Node } from '../nodes/node.js'
@@ -6,15 +9,18 @@ import type { VolumeBinding } from './volume.js'
 
 /** A part of the cluster's record. A backup leaves it out. */
 export interface RebuildRecord {
-  /** The name of the run. */
+  /** The name of the backup. */
   readonly run: string
-  /** What nodes get that join under an old name. Placeholder records would be listed as down for as long as none does. */
+  /**
+   * The labels and availability for nodes that rejoin under their old names. Placeholder node records would instead be listed as
+   * down until then.
+   */
   readonly nodes: readonly Pick<Node, 'name' | 'labels' | 'availability'>[]
-  /** Present during a rehearsal: the ids of the services that may run. */
+  /** Present during a test restore: the ids of the services that may run. */
   readonly started?: readonly string[]
 }
 
-/** A binding whose data lay on this node, and is now only in a backup. The import that brings the data replaces it. */
+/** Creates the binding for data that was on `oldNode` and now exists only in a backup. Importing the data replaces the binding. */
 export function lostBinding(name: string, oldNode: string): VolumeBinding {
   const nodeName = oldNode.endsWith(lostEnding) ? oldNode : oldNode + lostEnding
   return { name, node: nodeName, nodeName, hasData: true }

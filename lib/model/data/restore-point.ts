@@ -1,4 +1,4 @@
-/** The states from which a volume can be restored, and what it cost to save them. Pure. */
+/** The snapshots and backups from which a volume can be restored, and advice for when taking them pauses tasks for too long. */
 
 /** A snapshot or an off-site backup that holds a volume's data. */
 export interface RestorePoint {
@@ -19,7 +19,7 @@ export interface RestorePoint {
 /** From this feature level on, the cluster records its backups, pauses, shortages of space, and the VOLUME paths of images. */
 export const restorePointsLevel = 7
 
-/** A pause of this length is a problem, because clients and health checks begin to time out. */
+/** A pause of this length raises an alert, because clients and health checks begin to time out. */
 export const longPauseMs = 5_000
 
 export const modesAdvice =

@@ -1,17 +1,24 @@
-/** The legs of a restore over existing data, and the copies that they write. */
+/**
+ * Helpers for restoring a volume over existing data. Such a restore has steps called legs: `fetch` brings the snapshot to the
+ * node, `save` takes an undo snapshot of the current data, and `write` overwrites that data. After a failure or cancellation,
+ * `revert` writes the undo snapshot back.
+ */
 
 import { ageText, type RestoreLeg, type RestoreSafeguards, type Transfer } from './transfer.js'
 import { shellName } from './volume.js'
 
 export const safeguardsLevel = 6
-/** A wrong restore is often noticed only the next morning. A longer time would hold more disk space outside every quota. */
+/**
+ * How long the undo snapshot is kept. A wrong restore is often noticed only the next morning. A longer time would use more disk
+ * space that no quota counts.
+ */
 export const undoRetentionMs = 86_400_000
 /** After a warning the tasks run for this long, so that the operator can read it and cancel. */
 export const warnedMs = 10_000
 
 const suffixes = { fetch: '-new', save: '-undo', write: '', revert: '-back' } as const
 
-/** The nodes know each leg under an id of its own. `fetch` and `save` write the data copies with these ids. */
+/** The id by which nodes identify one leg. The snapshots that `fetch` and `save` write have the same ids. */
 export function legIdOf(id: string, leg: RestoreLeg = 'write'): string {
   return id + suffixes[leg]
 }
@@ -24,7 +31,7 @@ export function firstLegOf({ isStaged, saved }: RestoreSafeguards): RestoreLeg {
   return isStaged ? 'fetch' : saved.length > 0 ? 'save' : 'write'
 }
 
-/** True while the bound data is neither the old nor the new. */
+/** True while the volume is partly overwritten. */
 export function isMidway({ phase, leg }: Transfer): boolean {
   return phase === 'syncing' && (leg === 'write' || leg === 'revert')
 }

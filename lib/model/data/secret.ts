@@ -1,7 +1,7 @@
-/** Secrets are payloads that only tasks may read. The record holds the value sealed with the managers' data key. */
+/** A secret is a stored value that only tasks may read. Its record holds it encrypted ("sealed") with the managers' data key. */
 import { type PayloadHead, payloadBytesMax, rejectLargePayload } from './payload.js'
 
-/** The most bytes that sealing adds to a value. */
+/** The most bytes that encryption adds to a value. */
 export const sealingBytesMax = 64
 
 /** The replicated record. */

@@ -1,12 +1,15 @@
 /**
- * The volumes that skein creates for a slot: one for each VOLUME of its image, and for each anonymous volume. Users know such a
- * volume as `/skein-image/PATH@SERVICE.SLOT`. Pure.
+ * Names and records of the volumes that skein creates for a slot (one replica, such as `web.2`): one for each VOLUME of its
+ * image, and one for each anonymous volume. Users see such a volume as `/skein-image/PATH@SERVICE.SLOT`.
+ *
+ * A binding records which node has a volume. A retired volume is no longer in use, but is kept for a time so that it can be
+ * restored.
  */
 
 import { createHash } from 'node:crypto'
 import { type Scoped, scopeOf } from '../tenants/scope.js'
 
-/** From this level on, the leader chooses these volumes, and retires them instead of deleting them. */
+/** From this feature level on, the leader chooses these volumes, and retires them instead of deleting them. */
 export const slotVolumesLevel = 8
 
 export const slotVolumeKinds = ['image', 'anonymous', 'compose-anonymous'] as const
@@ -14,29 +17,32 @@ export type SlotVolumeKind = (typeof slotVolumeKinds)[number]
 
 export const bindingHoldKinds = ['none', 'transfer', 'database'] as const
 
-/** What a binding has that skein made by itself. Without it, the binding of a slot's volume is an ordinary one. */
+/**
+ * The extra fields of a binding that skein created automatically. Without them, the binding of a slot's volume is an ordinary
+ * one.
+ */
 export interface AutomaticBinding {
   /** The id of the service. A later service of the same name gets new volumes. */
   readonly service: string
   readonly kind: SlotVolumeKind
   /**
-   * Why the slot's tasks run only on the volume's node. With `none` the binding is loose, and gives way. `transfer` lasts from the
-   * beginning of a move or a restore until a task runs with the data.
+   * Why the slot's tasks must run on the volume's node. With `none` they may run elsewhere. `transfer` lasts from the beginning
+   * of a move or a restore until a task runs with the data.
    */
   readonly hold: (typeof bindingHoldKinds)[number]
   /** The ids of the task that was last given the volume, and of those that had not ended then. */
   readonly tasks: readonly string[]
-  /** When a task was last given the volume. 0 for a volume that was only found. */
+  /** When a task was last given the volume. 0 for a volume that was only discovered on its node. */
   readonly usedAtMs: number
   /** For `compose-anonymous`: the digest of the task template. A task with another template gets a new volume. */
   readonly template?: string
   /** The result of the last inspection. Absent until then. */
   readonly isEmpty?: boolean
-  /** The hold has been `database`. It ends when a deploy mounts something else at the path, and this remains. */
+  /** Set once `hold` has been `database`. That hold ends when a deploy mounts something else at the path, but this flag stays. */
   readonly hadDatabase?: true
 }
 
-/** What a data copy has that was a slot's volume. It expires unless its slot may still return to it. */
+/** The extra fields in the record of a retired volume. The volume expires unless its slot may still return to it. */
 export interface VolumeRetirement {
   /** The id of the service. */
   readonly service: string
@@ -87,7 +93,7 @@ export function isSlotVolume(name: string): boolean {
   return slotVolumeOf(name) !== undefined
 }
 
-/** The same for a name as users know it. */
+/** Like `isSlotVolume`, for the name that users see. */
 export function isSlotVolumeDisplayName(name: string): boolean {
   return name.startsWith(`${root}/`)
 }
@@ -110,7 +116,7 @@ export function newSlotBinding(displayName: string, owner: Scoped): string | und
   })
 }
 
-/** The engine's name for the volume that this task gets new. */
+/** The Docker volume name for a volume that is newly created for this task. */
 export function newVolumeName(owner: Scoped, task: string, path: string): string {
   return `${scopeOf(owner)}skein-${task.replace(/[^-\w.]/g, '_')}-${digestOf(path, 8)}`
 }

@@ -1,4 +1,7 @@
-/** The inventory of a task: every location to which it can write or from which it reads files, with its kind. Pure. */
+/**
+ * Lists and classifies the storage that a task uses: its mounts, its image's VOLUME paths, and a process's folder. The kind
+ * determines what happens to the data in an update, drain or removal. A binding records which node has the data.
+ */
 
 import { posix } from 'node:path'
 import type { ResolvedServiceSpec } from '../spec/service.js'
@@ -31,7 +34,10 @@ export type PlaceKind =
   | 'unknown'
 
 export interface StorageLocation {
-  /** The spec alone never gives `database`, which depends on the files. `locationsOfSlot` adds what the tables know. */
+  /**
+   * `database` cannot be derived from the spec, because it depends on the files. `locationsOfSlot` adds it from the cluster
+   * state.
+   */
   readonly kind: PlaceKind
   /** The normalised path in the container. */
   readonly target: string
@@ -43,7 +49,7 @@ export interface StorageLocation {
   readonly data?: SlotData
 }
 
-/** Stands for the VOLUME paths of an image that no node has reported yet. */
+/** A placeholder for the VOLUME paths of an image that no node has reported yet. */
 const unknownTarget = '/…'
 
 /**
@@ -106,7 +112,7 @@ function kindOfPath(spec: ResolvedServiceSpec, mount: BindMount, data: SlotData 
   return spec.mode.isGlobal ? 'per-node' : 'host'
 }
 
-/** Every host has its own sockets, devices and clock, so these tie a task to none. */
+/** Every host has its own sockets, devices and clock, so mounting these does not tie a task to one node. */
 export function isSystemPath(path: string): boolean {
   return /^\/(?:dev|proc|sys|lib\/modules|etc\/(?:localtime|timezone))(?:\/|$)|\.sock$/.test(path)
 }

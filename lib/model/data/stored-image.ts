@@ -1,4 +1,4 @@
-/** Images that the cluster stores itself: their names, and what their configurations say. Pure. */
+/** Names, configuration parsing and platform checks for the images in the cluster's built-in registry. */
 import { SkeinError } from '../../base/errors.js'
 import type { Node } from '../nodes/node.js'
 import { isScopedImage, type Scoped, scopedImage } from '../tenants/scope.js'
@@ -10,13 +10,16 @@ import { dockerHub, type LocalImage, parseImage } from './image.js'
 export const imageConfigBytesMax = 4 * 1024 * 1024
 /** More than an engine can mount. */
 const layersMax = 200
-/** No namespace has a `_` in its name. */
+/** Cannot collide with a namespace, whose name never contains `_`. */
 const storedOwner = 'stored_image'
-/** Node's names of architectures, where those of images differ. */
+/** Maps Node.js architecture names to OCI names, where they differ. */
 const architectures: Readonly<Record<string, string>> = { x64: 'amd64', ia32: '386', ppc64: 'ppc64le' }
 const alsoRuns: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' }
 
-/** One spelling for a name in the built-in registry, such as `web:latest`. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+/**
+ * Normalises a name in the built-in registry, such as `web:latest`.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
+ */
 export function tagName(image: string): string {
   const { registry, repository, tag, digest } = parseImage(image, 'image')
   if (digest !== undefined) throw invalidSpecError('image', 'expected a name with a tag, and no digest', image)
@@ -65,7 +68,7 @@ function jsonIn(bytes: Uint8Array): unknown {
   }
 }
 
-/** Containers are Linux's also where the peer runs on another system. */
+/** Containers use a Linux platform even if the peer runs on another operating system. */
 function platformOf({ description }: Pick<Node, 'description'>): string {
   const arch = description?.arch ?? ''
   return `linux/${architectures[arch] ?? arch}`

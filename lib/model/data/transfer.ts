@@ -1,10 +1,14 @@
-/** Moves, copies and restores of bound data, and the data copies that they leave on nodes. */
+/**
+ * The replicated records of transfers, which move, snapshot (`copy`) or restore volumes and directories, and of the data copies
+ * that they leave on nodes. A transfer copies in repeated passes while the tasks run, and ends with a last pass. A binding
+ * records which node has a volume's data; a move switches it to the target node. "Level" means the cluster's feature level.
+ */
 
 import type { InNamespace } from '../tenants/namespace.js'
 import type { VolumeRetirement } from './slot-volume.js'
 import { isPath, sourceOf } from './volume.js'
 
-/** `return` takes a move back, to the source that was kept. An import ends with a `restore`. */
+/** `return` reverses a move, using the data that was kept on the source node. An import ends with a `restore`. */
 export type TransferKind = 'move' | 'return' | 'restore' | 'copy'
 
 /**
@@ -63,7 +67,7 @@ export interface TransferPlan {
   readonly spare?: string
   /** For a copy: the id of the task in which its service's `before` runs. */
   readonly task?: string
-  /** For a copy: the number that stay. Without it, the copy serves one export and then expires. */
+  /** For a snapshot: how many snapshots to retain. Without it, the snapshot serves one export and then expires. */
   readonly keep?: number
   /** For a scheduled copy: the wall clock time at which it began. */
   readonly scheduledAtMs?: number
@@ -90,13 +94,13 @@ export interface Transfer extends TransferPlan, InNamespace, SnapshotCosts {
   readonly pass: number
   /** The last pass had so little to send that the tasks may stop. */
   readonly isCaughtUp: boolean
-  /** How often the tasks were stopped in vain. */
+  /** How often the tasks were stopped without the transfer completing. */
   readonly interruptions: number
   readonly copiedBytes: number
   readonly totalBytes: number
   /** Why it waits or has failed, in the form of `legacy-text/transfer`. */
   readonly reason: string
-  /** What the tasks see, and the last pass has left out. */
+  /** Paths that the tasks can see but that the last pass did not copy. */
   readonly omissions?: readonly string[]
   /** While `starting`: the id of a task that has failed on the target. */
   readonly failedTask?: string
@@ -104,9 +108,9 @@ export interface Transfer extends TransferPlan, InNamespace, SnapshotCosts {
   readonly leg?: RestoreLeg
   /** How the restore ends after its `revert`. */
   readonly outcome?: { readonly phase: 'failed' | 'cancelled'; readonly reason: string }
-  /** Of a copy: it displaces no other, and its data copy is pinned. From level 8, as is the next field. */
+  /** For a snapshot: it is pinned, and retention deletes no other snapshot because of it. From level 8, as is the next field. */
   readonly isPinned?: boolean
-  /** Of a manual copy that is done: the ids of the copies that retention has deleted for it. */
+  /** For a finished manual snapshot: the ids of the snapshots that retention has deleted because of it. */
   readonly displaced?: readonly string[]
   readonly startedAtMs: number
   readonly phaseAtMs: number
@@ -130,7 +134,7 @@ export interface DataCopy extends NodeRef, InNamespace, SnapshotCosts {
   readonly sources: readonly string[]
   readonly sizeBytes: number
   readonly atMs: number
-  /** By source, what tells the data from a later namesake. */
+  /** For each source, a marker that distinguishes this data from a later volume or directory of the same name. */
   readonly marks?: Readonly<Record<string, string>>
   readonly expiresAtMs?: number
   /** Of a `copy`: the retention under which it was taken. */
@@ -151,7 +155,7 @@ export interface DataCopy extends NodeRef, InNamespace, SnapshotCosts {
   readonly isUndo?: boolean
   /** It counts towards no quota, and blocks no removal. From level 8. */
   readonly retired?: VolumeRetirement
-  /** Its node is to delete it. This is never taken back. */
+  /** Marks the data for deletion by its node. The flag is never cleared. */
   readonly isDropped?: boolean
 }
 
@@ -159,17 +163,17 @@ export function isFinalPhase(phase: TransferPhase): boolean {
   return phase === 'done' || phase === 'failed' || phase === 'cancelled'
 }
 
-/** The binding has not switched, and may still. */
+/** True while the transfer is in progress and has not yet switched the binding. */
 export function isActive({ phase }: Pick<Transfer, 'phase'>): boolean {
   return phase === 'preparing' || phase === 'copying' || phase === 'stopping' || phase === 'syncing'
 }
 
-/** No task with its data may start. */
+/** True while no task that uses the transfer's data may start. */
 export function isHolding({ kind, phase }: Transfer): boolean {
   return kind !== 'copy' && (phase === 'stopping' || phase === 'syncing')
 }
 
-/** True if the data lies in a volume of its own, and not under its usual name. */
+/** True if the data is stored in a separate volume, and not under its usual name. */
 export function liesApart({ kind, isInPlace }: Pick<DataCopy, 'kind' | 'isInPlace'>): boolean {
   return kind === 'copy' || (kind === 'upload' && !isInPlace)
 }

@@ -1,4 +1,4 @@
-/** Takes copies of the data that a service's tasks write, and keeps them on another node. */
+/** Takes scheduled snapshots of the data that a service's tasks write, and keeps them on another node. */
 export interface VolumeBackup {
   /** When a snapshot is taken: five fields like `30 3 * * *`, six with seconds first, or a name like `@daily`. */
   readonly cron: string
@@ -14,7 +14,7 @@ export interface VolumeBackup {
 
 export const backupDefaults = { keep: 3, timeoutMs: 300_000 } as const
 
-/** From this feature level on, a cluster with one engine keeps scheduled snapshots beside their data. */
+/** From this feature level on, a cluster with one engine keeps scheduled snapshots on the same node as their data. */
 export const localSnapshotsLevel = 8
 
 /** From this feature level on, snapshots and off-site backups can be pinned. An older leader would delete them. */

@@ -1,4 +1,8 @@
-/** Named volumes and created paths, and the rule for which of them tie a task to one node. Pure. */
+/**
+ * Decides which volumes and host directories tie a task to one node, and builds and parses the names of their bindings. A binding
+ * is the cluster's record of which node has the data. A slot is one replica, such as `web.2`. A scope is the prefix that a
+ * namespace adds to a name.
+ */
 
 import { posix } from 'node:path'
 import { oneOffLabel, preDeployLabels } from '../spec/one-off.js'
@@ -10,7 +14,7 @@ import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from './files.js'
 import type { Mount, VolumeMount } from './mount.js'
 import { type AutomaticBinding, isSlotVolume, slotVolumeOf, withoutEngineName } from './slot-volume.js'
 
-/** From this level on, paths are bound too, and bindings have `mark` and `awaits`. */
+/** From this feature level on, host paths get bindings too, and bindings have `mark` and `awaits`. */
 export const marksLevel = 5
 
 /** The label by which a volume names the cluster that created it. */
@@ -26,7 +30,7 @@ export interface VolumeBinding {
   readonly nodeName: string
   /** False until a task has started with the volume. Until then, a task that ends unprepared releases the binding. */
   readonly hasData: boolean
-  /** Tells the volume from a later one of the same name. Absent until the node has been asked. */
+  /** Distinguishes the volume from a later one of the same name. Absent until the node has been asked. */
   readonly mark?: string
   /**
    * `writers`: skein found the volume, and foreign containers may still write it. `creation`: a fresh start was accepted.
@@ -35,7 +39,10 @@ export interface VolumeBinding {
   readonly awaits?: 'writers' | 'creation' | 'restore'
   /** An operator has accepted that containers of other tools write the data too. Needs level 8. */
   readonly acceptsWriters?: true
-  /** Of a copy of sent files: at its node's last check, no task had changed it. The binding then ends with the node's loss. */
+  /**
+   * For a writable copy of uploaded files: no task had changed it at the last check. The binding is then dropped if the node is
+   * lost.
+   */
   readonly isUnchanged?: true
   /** The slot that had this data when its service was removed, and its position in the order in which the slots return. */
   readonly leftBy?: { readonly slot: number; readonly turn: number }
@@ -142,13 +149,16 @@ export function isRelative(input: string): boolean {
   return /^\.\.?(?:\/|$)/.test(input)
 }
 
-/** A sent folder is also known by the path that its stack file gives. */
+/** True if the user's `input` names this binding's data. An uploaded folder also matches its relative path in the stack file. */
 export function isCalled(binding: string, input: string): boolean {
   const source = namedSourceOf(binding)
   return source === (isRelative(input) ? copyPathOf(copyNameOf(source.split('/')[2] ?? '', input)) : input)
 }
 
-/** Where a node has a binding's data: a volume of its engine, or a path. A copy of sent files and a slot's own volume are bound as paths, but are volumes. */
+/**
+ * The Docker volume or host path that holds a binding's data. Uploaded files and a slot's automatic volumes have path-like
+ * binding names, but are stored in volumes.
+ */
 export function sourceOf(name: string): string {
   const source = slotVolumeOf(name)?.volume ?? namedSourceOf(name)
   return isCopyPath(source) ? filesVolumeOf(ownerOfData(name), source) : source

@@ -1,14 +1,17 @@
 import type { Keyring } from './keyring.js'
 
-/** The cluster's trust data: root certificates, join tokens and datagram keys. Secrets are sealed with the cluster's data key. */
+/**
+ * The cluster's trust data: root certificates, join tokens and the keys for UDP datagrams. Secrets are encrypted with the
+ * cluster's data key.
+ */
 export interface Access {
   /** Newest first. The newest root issues certificates. */
   readonly roots: readonly Root[]
-  /** Sealed secrets of the join tokens. */
+  /** The encrypted secrets of the join tokens. */
   readonly tokens: { readonly manager: Uint8Array; readonly worker: Uint8Array }
   /** Fingerprints of earlier token secrets, newest first, so that an error can report that a token was rotated. */
   readonly revoked: readonly string[]
-  /** Datagram keys, with each secret sealed. Undefined until the first leader has created them. */
+  /** Datagram keys, with each secret encrypted. Undefined until the first leader has created them. */
   readonly keyring: Keyring | undefined
 }
 
@@ -17,7 +20,7 @@ export interface Root {
   readonly certificate: Uint8Array
   /** This root's key certified by the previous root, as DER. Peers that trust only the previous root need it. */
   readonly cross: Uint8Array | undefined
-  /** The private key, as sealed PKCS 8. Undefined once the root no longer issues certificates. */
+  /** The private key as PKCS 8, encrypted with the data key. Undefined once the root no longer issues certificates. */
   readonly key: Uint8Array | undefined
   /** A certificate from a `retired` root is accepted only for requesting a new certificate. */
   readonly state: 'trusted' | 'retired'

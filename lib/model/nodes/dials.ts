@@ -1,8 +1,11 @@
-/** What follows from who can dial whom. Pure. */
+/**
+ * Evaluates connectivity tests between nodes. A dial is one node's attempt to open a new connection to another. The results show
+ * which pairs are partitioned, how many manager failures the cluster tolerates, and which workers depend on one manager.
+ */
 import { listOf } from './host-measures.js'
 import type { Node } from './node.js'
 
-/** From this level on, a node dials on request and opens its own tunnels. */
+/** From this feature level on, a node dials on request and opens its own tunnels. */
 export const dialLevel = 6
 
 /** The result of one node's attempt to open a new link to another. Nodes are named by id. */
@@ -21,13 +24,16 @@ export interface DialReport {
   readonly answering: readonly string[]
   /** The dials between managers, and those from and to each node with a failed dial. */
   readonly dials: readonly DialResult[]
-  /** The nodes that are up, and of which a dial has no result. */
+  /** The nodes that are up, but for which at least one dial has no result. */
   readonly untried: readonly string[]
 }
 
 export type NodePair = readonly [string, string]
 
-/** A link carries both directions, so one good dial joins a pair. It is `cut` once both dials have failed. */
+/**
+ * Finds the pairs that are not known to be connected. Connections are bidirectional, so one successful dial is enough. A pair is
+ * `cut` if both dials failed, and `unknown` if a result is missing.
+ */
 export function evaluatePairs(
   nodes: readonly string[],
   dials: readonly DialResult[],
@@ -52,6 +58,7 @@ export function failureTolerance(voters: number, responsive: readonly string[], 
   return largestGroup(responsive, cut) - (Math.floor(voters / 2) + 1)
 }
 
+/** The size of the largest set of nodes that can all reach each other (the maximum clique). */
 function largestGroup(nodes: readonly string[], cut: readonly NodePair[]): number {
   const left = cut.filter((pair) => pair.every((node) => nodes.includes(node)))
   const [node] = left[0] ?? []
@@ -68,7 +75,7 @@ export function isFailed({ fault, isInferred }: DialResult): boolean {
   return fault !== undefined && !isInferred
 }
 
-/** By the id of a manager, the workers that have failed to dial each of the other managers. */
+/** Maps each manager's id to the workers that depend on it, because their dials to all other managers failed. */
 export function dependentWorkers(
   managers: readonly string[],
   dials: readonly DialResult[],

@@ -1,10 +1,10 @@
 /** What the cluster records about the disk of a node. */
 
-/** From this level on, sizes are recorded, and the list of copies follows the engines. */
+/** From this feature level on, volume sizes are recorded, and the list of snapshots is kept in step with the Docker engines. */
 export const disksLevel = 6
 
 export interface DataSize {
-  /** The name of a binding, or of an unbound volume in the engine. */
+  /** The name under which the cluster tracks the data (its binding), or the Docker name of an untracked volume. */
   readonly name: string
   readonly sizeBytes: number
 }
@@ -15,7 +15,7 @@ export interface WriteHold {
   readonly cause: 'quota' | 'disk'
 }
 
-/** A node without data and holds has no record. */
+/** A node with neither data nor write holds has no record. */
 export interface DiskRecord {
   readonly node: string
   /** `atMs` is the time at which the size was recorded. */

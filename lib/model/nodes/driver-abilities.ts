@@ -101,7 +101,8 @@ export function lacksOf(task: Needs, can: Abilities): readonly { readonly path: 
     found.push({ path: `task.${key}`, why: `the ${driverOf(task)} driver ${message}` })
   if (isContainer(task) && !can.images) lacks('image', 'runs no image')
   if (can.remote) {
-    // The other system does not keep the containers of tenants apart.
+    // A remote driver runs tasks in another system, such as Kubernetes, which does not isolate skein's namespaces from each
+    // other.
     if (task.namespace !== undefined) lacks('driver', 'runs only tasks of the namespace default')
     if (!isContainer(task)) lacks('image', 'needs an image')
     if (isContainer(task) && task.localImage?.name === task.image) lacks('image', 'runs only images from a registry')

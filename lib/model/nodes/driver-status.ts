@@ -1,4 +1,7 @@
-/** What the abilities and the condition of a node's drivers mean for tasks. Pure. */
+/**
+ * Decides from a node's description whether its drivers can run a task. A driver runs tasks as containers, processes or
+ * functions. It declares its abilities, such as `images` or `mounts`, and reports its health.
+ */
 
 import { runsPlatform } from '../data/stored-image.js'
 import { driverProblemOf } from '../legacy-text/host.js'
@@ -62,7 +65,7 @@ export function driverBlocker({ description }: Described, task: ResolvedServiceS
   return unmetNeed(task, abilitiesOf(driver, description?.driverAbilities)) ?? status?.trouble
 }
 
-/** The troubles of all of a node's drivers in one line, or undefined if there are none. */
+/** The errors and warnings of all of a node's drivers in one line, or undefined if there are none. */
 export function driverTroubles({ description }: Described): string | undefined {
   return (
     Object.values(description?.driverStatus ?? {})

@@ -1,4 +1,7 @@
-/** Second clusters and clones that a manager finds at the addresses of its join string. Pure. */
+/**
+ * Tracks a split brain. A manager probes the addresses in its join string, and may find a second cluster there, or a clone of
+ * itself.
+ */
 
 export interface DuplicatePeer {
   readonly address: string
@@ -14,7 +17,7 @@ export interface NodeIdConflict {
 }
 
 export const probeEveryMs = 15_000
-/** A cluster of this age has little to lose, and is probably the accident. */
+/** A cluster younger than this has little to lose, and is probably the one that was created by accident. */
 const youngMs = 300_000
 
 export class DuplicatePeers {
@@ -25,7 +28,10 @@ export class DuplicatePeers {
     return this.#found
   }
 
-  /** An established cluster keeps serving. Its age counts as of the detection, or a stalled deploy would resume by itself. */
+  /**
+   * True if there is a clone, or if this cluster was young when the second cluster was detected. An established cluster keeps
+   * serving. The age at detection is used, because a stalled deploy would otherwise resume as the cluster ages.
+   */
   get failsReadiness(): boolean {
     return this.#found.some(({ kind }) => kind === 'clone' || this.#wasYoung)
   }

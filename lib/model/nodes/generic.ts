@@ -1,4 +1,7 @@
-/** Generic resources are whole, countable things of a node, such as GPUs. The leader counts them, and each node hands out the ids. */
+/**
+ * Generic resources, as in Docker Swarm, are countable resources of a node, such as GPUs. The leader schedules by their counts,
+ * and each node assigns the individual ids to its tasks.
+ */
 import * as v from 'valibot'
 import { checkSchema, integerInRange, listOf, mapOf, plainData, refine, text, textOr } from '../validate.js'
 
@@ -50,7 +53,7 @@ export function declaredIds(value: unknown, path: string): GenericIds {
   )
 }
 
-/** Looks a kind up. A kind may be called `constructor`. */
+/** Looks up own properties only, because a kind may be called `constructor`. */
 export function ofKind<Value>(byKind: Readonly<Record<string, Value>> | undefined, name: string): Value | undefined {
   return byKind !== undefined && Object.hasOwn(byKind, name) ? byKind[name] : undefined
 }

@@ -1,4 +1,7 @@
-/** The metrics that a node reports about its host, and from which value on each is a problem. `doctor` and the list of problems share them. */
+/**
+ * The health metrics that a node reports about its host, with their thresholds and advice. `skein doctor` and the built-in alerts
+ * share them.
+ */
 
 import { formatMemory } from '../../base/text/size-text.js'
 

@@ -18,7 +18,7 @@ export interface HostProblem {
   readonly remedy: string
 }
 
-/** A problem as a node reports it. The manager adds `reason`, for nodes of every release alike. */
+/** Builds a problem as a node reports it: as text only. The manager adds `reason`, so nodes of every release are handled alike. */
 export function hostProblem(check: HostProblem['check'], reason: HostReason, remedy: string): HostProblem {
   return { check, text: legacyHostText(reason), remedy }
 }

@@ -1,4 +1,6 @@
-/** Managers without a directory, whose cluster loses its state when they all stop. */
+/**
+ * A manager without a data directory keeps its state in memory, so a cluster of such managers loses its state when they all stop.
+ */
 
 import type { Node } from './node.js'
 

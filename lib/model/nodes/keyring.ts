@@ -1,6 +1,6 @@
 /**
- * The keys that seal datagrams. The ring holds three keys, so every node has a key before its first use and after its last. The
- * ring is stored in the cluster record and sent to workers. Pure.
+ * The rotating keys that encrypt UDP datagrams between peers. The ring holds three keys, so every node has a key before its first
+ * use and after its last. The ring is stored in the cluster record and sent to workers.
  * Source: SwarmKit's keymanager and libnetwork, where `keys[1]` is the primary.
  */
 import { assert } from '../../base/assert.js'
@@ -16,11 +16,11 @@ export interface ClusterKey {
 }
 
 export interface Keyring {
-  /** Opens datagrams from nodes that missed the last rotation. */
+  /** Decrypts datagrams from nodes that missed the last rotation. */
   readonly previous: ClusterKey | undefined
-  /** Seals outgoing datagrams. */
+  /** Encrypts outgoing datagrams. */
   readonly primary: ClusterKey
-  /** Opens datagrams from nodes that received the next rotation earlier than this node. */
+  /** Decrypts datagrams from nodes that received the next rotation earlier than this node. */
   readonly next: ClusterKey
   /** Leader's wall clock at the last rotation. */
   readonly rotatedAtMs: number

@@ -1,4 +1,7 @@
-/** The reason of a node, from its record or from a manager's response. Pure. */
+/**
+ * Reads why a node is in its state, as a structured reason. Stored records have only text, which is parsed. A manager's response
+ * may include the reason code.
+ */
 import { parseNodeText } from '../legacy-text/nodes.js'
 import { describeNodeReason, type NodeReason, readNodeReason } from '../reasons/node.js'
 

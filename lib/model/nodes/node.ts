@@ -1,3 +1,7 @@
+/**
+ * The replicated record of a node, and the description of its host that a peer sends when it registers. A peer is a running skein
+ * process; a node is the cluster's record of it.
+ */
 import type { Resources } from '../spec/resources.js'
 import type { Drain } from '../tasks/rollout.js'
 import type { NodeCertificate } from './access.js'
@@ -104,7 +108,7 @@ export interface Node {
   /** The node's key, and the root that last certified it. */
   readonly certificate?: NodeCertificate | undefined
   readonly state: NodeState
-  /** The reason for the state as frozen text. Read it with `nodeReason` or `nodeText`. */
+  /** The reason for the state, as text whose wording is fixed because code parses it. Read it with `nodeReason` or `nodeText`. */
   readonly message: string
   readonly description: NodeDescription | undefined
   readonly createdAtMs: number
@@ -147,7 +151,10 @@ export interface ShutdownProgress {
 /** Values of an error's `what` when a name belongs to an ephemeral worker that is not down yet. */
 export const heldName = { alive: 'held name', silent: 'name of a silent node' } as const
 
-/** When the certificate of an absent worker ends. A manager returns at any time, and an ephemeral worker never does. */
+/**
+ * The deadline for an absent worker to rejoin, which is when its certificate expires. Undefined for a manager, which can return
+ * at any time, and for an ephemeral worker, which never returns.
+ */
 export function returnsUntilMs({ role, state, isEphemeral, certificate }: Node): number | undefined {
   return role === 'worker' && state !== 'ready' && isEphemeral !== true ? certificate?.notAfterMs : undefined
 }

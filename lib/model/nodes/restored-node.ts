@@ -26,7 +26,10 @@ interface Placed extends Pick<ServiceSpec, 'placement'> {
   readonly task: Pick<ServiceSpec['task'], 'localImage'>
 }
 
-/** Below level 5 a deploy ties a built image to the id of its node. Ids do not outlast a restore, so the node's name takes over. */
+/**
+ * Below feature level 5, a deploy constrains a service with a built image to the id of the build node. Node ids do not survive a
+ * restore, so the constraint is rewritten to use the node's name.
+ */
 export function withBuilderByName<Spec extends Placed>(spec: Spec): Spec {
   const [builder, ...others] = Object.keys(spec.task.localImage?.ids ?? {})
   if (builder === undefined || others.length > 0 || spec.placement?.constraints === undefined) return spec

@@ -1,4 +1,7 @@
-/** The containers of Compose mode that a node reports because their slots have stopped using them. */
+/**
+ * In Compose mode, a slot (one replica of a service) reuses its container from task to task. A container that the slot has
+ * stopped using is "set aside", and its node reports it.
+ */
 
 /**
  * Why a slot no longer uses a container.

@@ -1,4 +1,4 @@
-/** What `doctor` can find. Pure. */
+/** The reason codes of the findings of `skein doctor`, the cluster health check, and the message for each. */
 
 import { listOf } from '../nodes/host-measures.js'
 import { describeStall } from '../nodes/stalled-disk.js'

@@ -1,4 +1,7 @@
-/** The results of `why` for a URL on which a client acts. Older clients parse their text, so `legacy-text/path-step` writes it. */
+/**
+ * `skein why URL` diagnoses a request's path step by step. These are the results that client code acts on. Older clients parse
+ * their text, so its wording is kept in `legacy-text/path-step`.
+ */
 
 /** What a step of `why` has found. Later releases may add codes. */
 export type PathStepReason =

@@ -1,7 +1,7 @@
-/** The reasons of rollouts, schedules and rebalances on which code acts. Pure. */
+/** Reason codes for the states of rollouts, schedules and rebalances that code needs to test for. */
 
 export type ServiceReason =
-  /** The service asks for no task, so its rollout cannot end. */
+  /** The service has no desired tasks, so its rollout cannot finish. */
   { readonly code: 'rollout-untried' } | { readonly code: 'schedule-suspended' } | RebalanceReason
 
 /** Why a rebalance plans no move. Later releases may add codes. */

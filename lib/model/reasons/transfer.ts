@@ -1,4 +1,4 @@
-/** Why a move, copy or restore of a volume waits or has failed. Pure. */
+/** The reason codes and messages for a volume transfer (a move, snapshot or restore) that is waiting or has failed. */
 
 /**
  * Why a transfer waits or has failed. `task` is a name such as `db.1`; `why` and `text` are for people to read. Later releases may
@@ -11,7 +11,7 @@ export type TransferReason =
   | { readonly code: 'blocked'; readonly why: string }
   | { readonly code: 'awaiting-task-exit'; readonly task: string }
   | { readonly code: 'awaiting-rollout'; readonly task: string }
-  /** An incomplete copy has to be deleted first. */
+  /** An incomplete snapshot has to be deleted first. */
   | { readonly code: 'awaiting-cleanup' }
   /** The operator has time to read a warning and cancel. */
   | { readonly code: 'grace-period'; readonly seconds: number; readonly cancelCommand: string }

@@ -1,6 +1,7 @@
 /**
- * Chooses the blocks and addresses of a routed network. Pure. Every manager runs this while it applies the log, so a change to its
- * results needs a new feature level.
+ * IP address management for routed networks, in which one subnet spans all nodes. Each node owns blocks of the subnet and its
+ * tasks get addresses from them. Every manager runs this code while it applies the log, so a change to its results needs a new
+ * feature level.
  *
  * The upper half of the subnet holds each node's virtual addresses, and the lower half is divided into blocks. Block 0 is never
  * routed: on each node it holds the gateway, and the containers that skein did not start.

@@ -1,4 +1,4 @@
-/** The host names of containers on routed networks. Pure. */
+/** The host names of containers on routed networks, where containers on different nodes connect to each other directly. */
 
 /**
  * The engine's default is the container's id, which other nodes cannot know. This name follows from the task, and is a valid DNS

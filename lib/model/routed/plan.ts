@@ -1,8 +1,11 @@
-/** What the leader and a node tell each other about routed networks. */
+/**
+ * The messages between the leader and a node about routed networks. Such a network has one subnet on all nodes, divided into
+ * per-node address blocks that are connected through WireGuard. The leader sends a plan, and the node replies with a report.
+ */
 
 /** The routes that one node must have. The leader sends the whole plan whenever a part changes. */
 export interface RoutedPlan {
-  /** The log index of the last withdrawal that this node must confirm. */
+  /** The log index at which a block was last withdrawn from a node. This node must confirm that its routes reflect it. */
   readonly revision: number
   /** All routed networks, because a node checks each for a clash before it gets a task there. */
   readonly networks: readonly PlannedNetwork[]
@@ -23,12 +26,12 @@ export interface PlannedNetwork {
 export interface PlannedPeer {
   readonly node: string
   readonly publicKey: string
-  /** Absent for a worker that only dials out. */
+  /** Absent for a worker that only makes outgoing connections. */
   readonly host?: string
   readonly port: number
   /** Its blocks on the shared networks, in CIDR format. */
   readonly blocks: readonly string[]
-  /** The node is in contact with the leader, so a silent tunnel is a network problem. */
+  /** The node is in contact with the leader, so an unresponsive tunnel indicates a network problem. */
   readonly isReady: boolean
 }
 

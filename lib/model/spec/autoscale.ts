@@ -1,4 +1,4 @@
-/** How a service chooses its own number of replicas. Needs level 5. */
+/** The autoscaling settings of a service, and its stored autoscaling state. Needs feature level 5. */
 import { SkeinError } from '../../base/errors.js'
 
 /** Every target is for one replica. With several targets, the one that asks for the most replicas wins. */
@@ -73,6 +73,7 @@ export interface AutoscaleRecord {
   readonly obstacle?: ScalingObstacle
 }
 
+/** A replica that was scaled away but whose data remains on a node. */
 export interface ParkedSlot {
   readonly slot: number
   /** Where the slot last ran. A name outlives a restore of the cluster, and an id does not. */
@@ -105,7 +106,7 @@ export function hasTarget({ cpu, memory, requestsPerSecond, metric, queue }: Aut
   return (cpu ?? memory ?? requestsPerSecond ?? metric ?? queue) !== undefined
 }
 
-/** The rejection of a scale by hand. */
+/** The error for an attempt to scale an autoscaled service manually. */
 export function scalesByItself(name: string, { min, max }: Autoscale): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   const message = `${name} scales by itself, from ${min} to ${max} replicas; change that with skein service autoscale ${name} --min N --max N, or end it with --off (the spec's autoscale)`
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'autoscale', reason: 'not-applicable' })

@@ -1,4 +1,7 @@
-/** A stack file's service with a Dockerfile, a command and volumes is a container only for a loader that asks the cluster. Pure. */
+/**
+ * Prevents an update from accidentally turning a container into a host process. A stack file's service with a Dockerfile, a
+ * command and volumes is read as a container only by a loader that consults the cluster; other loaders read it as a process.
+ */
 
 import { invalidSpecError } from '../validate.js'
 import type { ServiceSpec } from './service.js'

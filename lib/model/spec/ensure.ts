@@ -1,9 +1,13 @@
-/** Decides what `services.ensure` does. Specs carry no order, so a service remembers digests of the specs it has had. Pure. */
+/**
+ * Decides what `services.ensure` does. It applies a spec only if the service has never had it, so that an old instance of an app
+ * cannot undo a newer one's update. Specs have no version order, so the service remembers digests of its past specs. A "shape" is
+ * the digest of a spec without its replica count.
+ */
 import { createHash } from 'node:crypto'
 import type { EnsureRecord, Service, ServiceSpec } from './service.js'
 import { declaredReplicas } from './service.js'
 
-/** A process whose spec is older than this many others would count as new. Each digest costs about 20 bytes in the record. */
+/** The number of digests to remember. An older spec counts as new again. Each digest costs about 20 bytes in the record. */
 const digestsMax = 200
 
 /** Adds rather than replaces digests, so that concurrent callers lose none. */
@@ -11,7 +15,7 @@ export function mergeEnsureRecords(was: EnsureRecord | undefined, { digests, rep
   return { digests: [...new Set([...(was?.digests ?? []), ...digests])].slice(-digestsMax), replicas }
 }
 
-/** A rollback may restore the earlier count. That is not a scale, so the next new spec may still set the count. */
+/** A rollback may restore the earlier replica count. That is not manual scaling, so the next new spec may still set the count. */
 export function ensuredAfterRollback({ spec, ensured }: Service, restored: ServiceSpec): EnsureRecord | undefined {
   if (ensured === undefined || ensured.replicas !== declaredReplicas(spec)) return ensured
   return { ...ensured, replicas: declaredReplicas(restored) ?? 0 }
@@ -45,7 +49,7 @@ export function planEnsure(
   const ensured = { digests, replicas: replicas ?? 0 }
   if (service === undefined) return { type: 'write', spec: inputSpec, ensured }
   const running = declaredReplicas(service.spec)
-  // Without an earlier ensure, any change of the service may have been a scale.
+  // Without an earlier `ensure`, any change of the service may have been manual scaling.
   const isScaled = service.ensured === undefined ? earlier.length > 0 : running !== service.ensured.replicas
   const count = isScaled && replicas !== undefined ? (running ?? replicas) : replicas
   if (isCurrent && count === running) return { type: 'remember', ensured }
@@ -58,7 +62,10 @@ export function planEnsure(
   }
 }
 
-/** For a spec that `planEnsure` has left alone. A scale or a suspended schedule is an operator's choice, and no difference. */
+/**
+ * Warns if `planEnsure` ignored a spec that differs from the current one. Manual scaling and a suspended schedule are an
+ * operator's choices, and do not count as differences.
+ */
 export function ignoredSpecWarnings(
   inputSpec: ServiceSpec,
   { spec, ensured }: Pick<Service, 'spec' | 'ensured'>,

@@ -1,4 +1,6 @@
-/** How a task's node finds out whether the task works. */
+/**
+ * Health checks and readiness checks: their settings, defaults and deadlines, and how to read their results from a task's status.
+ */
 
 import type { TaskReason } from '../reasons/task.js'
 import { hasReason, type TaskStatus, type TaskWithReason, taskReason } from '../tasks/task-status.js'
@@ -52,7 +54,7 @@ export interface ReadyCheck extends Pick<HealthCheck, 'command' | 'http' | 'tcp'
   readonly retries?: number
 }
 
-/** With one retry less, a single lost probe would turn away the clients of a lone replica. */
+/** With `retries: 1`, a single lost probe would take a service's only replica out of traffic. */
 export const readyDefaults = { intervalMs: 5_000, timeoutMs: 5_000, retries: 2 } as const
 
 export type HealthTimes = Required<Omit<HealthCheck, 'command' | 'http' | 'tcp' | 'disabled' | 'reportOnly'>>

@@ -1,9 +1,9 @@
-/** A migration is an unscheduled service that another service awaits with `service_completed_successfully`. Pure. */
+/** A migration is a service without a cron schedule that another service waits for with `service_completed_successfully`. */
 
 import { resolveDependency } from './order.js'
 import type { ServiceSpec } from './service.js'
 
-/** From this feature level, a release waits for its migrations before it writes the services that depend on them. */
+/** From this feature level, a stack deploy waits for its migrations before it updates the services that depend on them. */
 export const migrationStepsLevel = 8
 
 export function awaitsCompletion({ dependsOn = [] }: Pick<ServiceSpec, 'dependsOn'>, name: string): boolean {

@@ -1,4 +1,7 @@
-/** What must happen before the tasks of a new version start. */
+/**
+ * Start ordering: `dependsOn` and `preDeploy`, which must be satisfied before the tasks of a new version start, and the detection
+ * of dependency cycles.
+ */
 
 /** The conditions that `dependsOn` can wait for, named as in Docker Compose. */
 export const dependencyConditions = ['service_started', 'service_healthy', 'service_completed_successfully'] as const

@@ -1,4 +1,7 @@
-/** Finds what a spec needs and a `remote` driver cannot give, so that a deploy is refused before it writes anything. Pure. */
+/**
+ * A remote driver runs tasks in another system, such as Kubernetes. These checks find the parts of a spec that it cannot support,
+ * so that a deploy is refused before it changes anything.
+ */
 
 import { type Abilities, driverOf, lacksOf } from '../nodes/driver-abilities.js'
 import type { PolicyViolation } from '../tenants/isolation.js'
@@ -38,7 +41,10 @@ function withHint({ path, why }: PolicyViolation): PolicyViolation {
   return { path, why: `${why}; ${hasHint ? 'or else ' : ''}${exportHint}` }
 }
 
-/** The variables and arguments that give another service as a host. A name inside a file or an image cannot be seen. */
+/**
+ * Finds environment variables and arguments that use another service's name as a host name. Names inside files or images are not
+ * detected.
+ */
 function namesUsed({ name: own, task }: Named, others: readonly Named[]): { readonly path: string; readonly name: string }[] {
   const networks = task.networks ?? [defaultNetwork.name]
   const names = new Set(others.flatMap((other) => (other.name === own ? [] : hostNamesOf(other, networks))))
@@ -59,7 +65,10 @@ function hostNamesOf({ name, task }: Named, networks: readonly string[]): readon
   return [name, ...aliases].map((each) => each.toLowerCase())
 }
 
-/** A bare word is no host: `POSTGRES_USER=db` must pass. Each repetition has a bound, which keeps the search linear. */
+/**
+ * Matches hosts in URLs, in `host:port`, and after keys such as `HOST=`. A bare word does not count, so `POSTGRES_USER=db`
+ * passes. Each repetition is bounded, which keeps the search linear.
+ */
 const hostForms = [
   /:\/\/(?:[^\s/@]{0,256}@)?([-\w.]{1,253})(?=$|[\s/?#,;'")]|:\d{1,5}(?![^\s/]{0,256}@))/g,
   /(?:^|[\s=,;('"])([-\w.]{1,253}):\d{2,5}(?=$|[\s/,;'")])/g,

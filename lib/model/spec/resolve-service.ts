@@ -29,7 +29,10 @@ import { specFields } from './spec-fields.js'
 import { fileName, filePath, labelsSchema, nameSchema, proxyLabelsSchema } from './spec-values.js'
 
 const specSchema = schemaOf(specFields)
-/** Proxies get `drainMs` from the resolved spec, and `spec-change` compares resolved specs. */
+/**
+ * The top-level fields that are copied into the resolved spec: `drainMs`, which proxies read from it, and those that
+ * `spec-change` compares.
+ */
 const resolvedUnchanged = new Set(
   Object.entries(specFields).flatMap(([name, { change }]) =>
     name === 'drainMs' || change === 'replace' || change === 'version' ? name : [],
@@ -93,7 +96,7 @@ function checkSpec(value: unknown): ServiceSpec {
   return spec
 }
 
-/** Only a container has a file system of its own, in which a secret may lie at any path. */
+/** A secret's target may be a path only in a container, which has its own file system. Otherwise it must be a file name. */
 function checkSecretTargets({ task }: ServiceSpec): void {
   for (const [index, use] of (task.secrets ?? []).entries()) {
     if (typeof use === 'string' || use.target === undefined) continue

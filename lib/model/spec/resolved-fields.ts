@@ -1,4 +1,7 @@
-/** The rows of a task as a worker gets it. They differ from `spec-fields` only where resolving renames or adds a field. */
+/**
+ * Metadata for each field of a resolved task, which is the form that workers receive: the feature level that the field needs, and
+ * whether changing it replaces the task. It differs from `spec-fields` only where resolving renames or adds a field.
+ */
 
 import type { ResolvedServiceSpec } from './service.js'
 import type { MetadataTable } from './spec-field.js'
@@ -13,8 +16,8 @@ const payload = { ...fileAccessFields, id: first, target: first, uid: first, gid
 const engine = { internal: first, subnet: first, driverOptions: first, existing: first }
 
 /**
- * The fields of level 3 inside `limit`, `secrets`, `configs` and `networks` concern only containers, whose `image` already asks
- * for that level. So they stand here as 1, and a process may still run on any worker.
+ * The level 3 fields inside `limit`, `secrets`, `configs` and `networks` concern only containers, whose `image` already requires
+ * that level. They are listed here as level 1, so that a process can still run on any worker.
  */
 export const resolvedTaskFields: MetadataTable<ResolvedServiceSpec['task']> = {
   ...task,

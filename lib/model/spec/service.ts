@@ -1,4 +1,7 @@
-/** The desired state of a service: its spec and its record. `resolveServiceSpec` fills in the defaults. */
+/**
+ * The types of a service: the spec that users write, the resolved spec with defaults from `resolveServiceSpec`, and the record
+ * that managers replicate. "Level" means the cluster's feature level.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { MountBackup } from '../data/backup-mode.js'
@@ -297,7 +300,7 @@ export interface Service extends InNamespace {
   readonly preDeployedVersion?: number | undefined
   /** The id of the job that ran that task. The job is removed, but nodes keep its output. Needs level 8. */
   readonly preDeployJob?: string
-  /** The current task template has passed its dependencies. Needs level 8. */
+  /** The dependencies have been satisfied for the current task template. Needs level 8. */
   readonly hasPassed?: true
   /** The last spec version that a stack rollback wrote. `isSkipped`: this job does not run for it. Needs level 7. */
   readonly reverted?: { readonly specVersion: number; readonly isSkipped: boolean }
@@ -307,11 +310,13 @@ export interface Service extends InNamespace {
   readonly rollout?: Rollout
   /** The versions that a rollback can restore, oldest first. */
   readonly kept?: readonly RetainedVersion[]
-  /** The settings that were changed apart from a version. Needs level 6. */
+  /** The settings that were changed without creating a spec version. Needs level 6. */
   readonly lasting?: readonly LastingChange[]
   /** The spec version during which the service was last scaled below level 6. A rollback to an earlier version keeps that scale. */
   readonly scaledVersion?: number
-  /** The spec version that the leader saw run for `monitorMs` where no rollout records that. Needs level 5. */
+  /**
+   * The spec version that is "proven": the leader saw it run for `monitorMs`. Used where no rollout records that. Needs level 5.
+   */
   readonly provenVersion?: number
   /** A node could not observe a task of this spec version before the version was proven, at the latest at `atMs`. Needs level 8. */
   readonly unobserved?: { readonly specVersion: number; readonly atMs: number }
@@ -332,22 +337,28 @@ export interface Service extends InNamespace {
   /** Set while the spec has `autoscale`. */
   readonly autoscaled?: AutoscaleRecord
   /**
-   * Set while a slot with data is parked: all slots, in the order in which they are filled. Those that run come first, because a
-   * backup has no tasks that would name them. Needs level 6.
+   * Set while a slot is parked, which means that it was scaled away but still has data. Lists all slots in the order in which
+   * they are filled. Running slots come first, because a backup contains no tasks that would identify them. Needs level 6.
    */
   readonly parked?: readonly ParkedSlot[]
   readonly portCheck?: PortCheck
   /** The handles of the moved tasks that have lately accepted a connection. Needs level 6. */
   readonly arrived?: readonly number[]
-  /** Set while a route, port or certificate changes hands. Needs level 7. */
+  /** Set while a route, port or certificate is being handed over. Needs level 7. */
   readonly served?: ServedOverrides
   /** Set while the service is stopped. Needs level 8, as do the next two fields. */
   readonly stopped?: { readonly by: string; readonly atMs: number }
-  /** Set while a start waits for dependencies. `changed`: also for the start gate of a new version, so that the old one does not run. */
+  /**
+   * Set while a start waits for dependencies. With `changed`, it also waits until a new version may start, so that the old one
+   * does not run.
+   */
   readonly starting?: 'changed' | 'unchanged'
   /** When the service was last started after a stop. */
   readonly startedAtMs?: number
-  /** How often its containers were discarded. It is a part of their key. Needs level 9, as does the next field. */
+  /**
+   * How often its reusable containers were discarded. The count is part of the key that decides on reuse. Needs level 9, as does
+   * the next field.
+   */
   readonly discards?: number
   /** The service was created in Compose mode with container reuse. An older one may rely on a new container after a crash. */
   readonly keepsFailingContainers?: true

@@ -1,4 +1,7 @@
-/** Compares resolved specs by the column `change` of `spec-fields`. Pure. */
+/**
+ * Decides whether a spec change replaces tasks or starts a new spec version. Each field declares its effect as `change` in the
+ * `spec-fields` table, and the comparisons here ignore the fields without that effect.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { resolvedTaskFields } from './resolved-fields.js'

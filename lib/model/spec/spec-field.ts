@@ -1,4 +1,7 @@
-/** The columns of a row in `spec-fields`, and the type that demands one row for each field. */
+/**
+ * Types and helpers for the `spec-fields` table. The table has one row for each field of a service spec, with its schema,
+ * default, feature level and effect on running tasks. The types make a missing row a compile error.
+ */
 import type { TenantRule } from '../tenants/tenant.js'
 import { object, optional, type Schema } from '../validate.js'
 
@@ -13,7 +16,10 @@ export type TaskChange =
   | 'keep'
 
 export interface FieldMetadata {
-  /** The first level at which managers store the field and workers obey it. A new field writes down the current `releaseLevel`. */
+  /**
+   * The first feature level at which managers store the field and workers obey it. For a new field, enter the current value of
+   * `releaseLevel`.
+   */
   readonly level: number
   readonly change: TaskChange
   /** The rows of the object, or of the objects in the list, that the field holds. */

@@ -1,4 +1,7 @@
-/** The level that a spec needs, by the column `level` of `spec-fields`. A field without a row counts as this release's level. */
+/**
+ * Computes the lowest feature level that supports every field of a spec, so that older managers and workers never get a field
+ * that they do not understand. The levels come from the `spec-fields` table. An unlisted field counts as this release's level.
+ */
 
 import { posix } from 'node:path'
 import { releaseLevel } from '../../base/version.js'

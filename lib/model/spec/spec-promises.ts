@@ -1,4 +1,7 @@
-/** What a spec promises about data and access. Docker's socket and the export keep these promises, or say what differs. Pure. */
+/**
+ * Summarises the guarantees ("promises") of a spec: where each mount's data lives, and which access rules (`guards`) protect each
+ * route. The Docker API frontend and stack export must preserve these, or report what differs.
+ */
 
 import type { Mount } from '../data/mount.js'
 import { describeMountSource } from '../data/storage-locations.js'

@@ -1,6 +1,7 @@
 /**
- * Divides what a spec holds besides its version into settings that can change independently. Pure.
- * The store records these paths during apply, so a change of how they are formed needs a level.
+ * Splits the unversioned parts of a service spec, such as routes, ports and labels, into settings that can change independently,
+ * and finds those that differ between two specs. Managers record the settings' paths while applying the log, so changing their
+ * format needs a new feature level.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { routeKey } from '../traffic/http-route.js'
@@ -54,7 +55,7 @@ export function differingKeys(was: object, now: object): readonly string[] {
   return Object.keys({ ...was, ...now }).filter((key) => !isDeepStrictEqual((was as SettingItem)[key], (now as SettingItem)[key]))
 }
 
-/** Short forms are expanded and defaults omitted, so that another spelling is no change. */
+/** Short forms are expanded and defaults omitted, so that a different notation does not count as a change. */
 function portsOf({ ports = [] }: ServiceSpec): Map<string, Port> {
   const found = new Map<string, Port>()
   const counts = new Map<string, number>()

@@ -1,6 +1,7 @@
 /**
- * In Compose mode, tasks with the same template share an anonymous volume. This label names the template instead, which carries
- * the volume across an update. It holds for one image, so an update of the image by any other means still renews the volume.
+ * In Compose mode, a task inherits the anonymous volumes of earlier tasks with the same task template. This label overrides the
+ * template's identity, so that the volumes survive an update. It is valid for one image only, so changing the image by any other
+ * means still creates new volumes.
  */
 
 import { digestOf } from '../data/slot-volume.js'

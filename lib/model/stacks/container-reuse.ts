@@ -1,4 +1,8 @@
-/** In Compose mode a container belongs to its slot, and a task is one run of it. Tasks with the same key share a container. Pure. */
+/**
+ * In Compose mode, a restart reuses the existing container, as Docker Compose does. The container belongs to a slot (one
+ * replica), and a task is one run of it. A slot's tasks share a container if they have the same key, which is a digest of the
+ * container's settings.
+ */
 
 import { digestOf, withSortedKeys } from '../data/slot-volume.js'
 import { isContainer } from '../nodes/driver-abilities.js'

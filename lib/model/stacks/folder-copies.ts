@@ -31,8 +31,8 @@ function unescaped(bytes: string): string {
 }
 
 /**
- * The shell command that replaces a folder with its copy, and keeps the old folder beside it. Unpacking over the old files would
- * leave behind those that tasks have deleted, such as a database's journal.
+ * The shell command that replaces a local folder with the cluster's copy, and keeps the old folder as a numbered backup.
+ * Unpacking over the old files would leave behind those that tasks have deleted, such as a database's journal.
  */
 export function bringBackCommand(folder: string, binding: string, namespace?: string): string {
   const [archive, content, parent] = ['skein-export.tar', 'skein-content', posix.dirname(folder)]
@@ -40,7 +40,7 @@ export function bringBackCommand(folder: string, binding: string, namespace?: st
   const holdsProject = /^[./]+$/.test(folder)
   return [
     `skein volume export ${shellName(binding)} ${archive}${namespace === undefined ? '' : ` --namespace ${namespace}`}`,
-    // The export of sent files has them under this name.
+    // An export of uploaded files already contains them in a directory of this name.
     ...(isCopyPath(binding) ? [`${unpack} ./${content}`] : [`mkdir ${content}`, `${unpack} -C ${content}`]),
     ...(parent === '.' ? [] : [`mkdir -p ${shellName(parent)}`]),
     ...(holdsProject

@@ -1,4 +1,7 @@
-/** Applies what an operator has changed in a service to the spec that a release has held back for it. Pure. */
+/**
+ * A three-way merge of service specs. A release (one deploy of a stack) may hold back a service's new spec, for example until a
+ * migration has finished. Changes that an operator makes meanwhile are merged into that spec, and win any conflict.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceSpec } from '../spec/service.js'
@@ -9,7 +12,11 @@ export interface MergedSpec {
   readonly overridden: readonly string[]
 }
 
-/** @param before The spec that the release found. @param now The spec that the service has now. */
+/**
+ * @param held The spec that the release has yet to write.
+ * @param before The service's spec when the release began.
+ * @param now The service's current spec.
+ */
 export function withChangesOnTop(held: ServiceSpec, before: ServiceSpec, now: ServiceSpec): MergedSpec {
   const overridden: string[] = []
   const merge = (own: unknown, base: unknown, other: unknown, path: readonly string[]): unknown => {
@@ -31,7 +38,7 @@ export function withChangesOnTop(held: ServiceSpec, before: ServiceSpec, now: Se
   return { spec: { ...spec, task: { ...task, ...(localImage && { localImage }) } }, overridden }
 }
 
-/** Parts of two such values would not make a valid one. */
+/** These values are never merged field by field, because the mixture could be invalid. */
 const atomicPaths = ['task.localImage', 'task.health', 'task.ready']
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

@@ -1,4 +1,4 @@
-/** What the loader makes of the files of a stack. */
+/** The result of loading a stack's Compose files: service specs, builds, secrets, configs, networks and warnings. */
 
 import type { ServiceSpec } from '../spec/service.js'
 import type { EngineNetwork } from '../traffic/network.js'
@@ -15,7 +15,7 @@ export interface StackConfig {
   readonly data: Uint8Array
 }
 
-/** A path of the deploying machine that may travel to the nodes. */
+/** A path on the deploying machine that may be uploaded to the nodes. */
 export interface StackPath {
   /** The service's name in the cluster. */
   readonly service: string

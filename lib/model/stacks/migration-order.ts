@@ -1,4 +1,8 @@
-/** Orders the writes of a release around its migrations. Pure. */
+/**
+ * Orders the steps of a release (one deploy of a stack) so that services are updated only after their migrations have succeeded.
+ * A migration is a service that another awaits with `service_completed_successfully`. The start gate is the separate check that
+ * delays a version's tasks until their dependencies are satisfied.
+ */
 
 import { isScheduled } from '../spec/migration.js'
 import { resolveDependency } from '../spec/order.js'

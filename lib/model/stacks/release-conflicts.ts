@@ -1,4 +1,7 @@
-/** Compares the end state of a release with the other services of its namespace. Pure. */
+/**
+ * Checks a release (one deploy of a stack) before it changes anything: for ports and routes that other services use, volumes that
+ * other stacks mount, and another release in progress.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import { isOneOff } from '../spec/one-off.js'
@@ -44,7 +47,7 @@ export function rejectTakenAddresses(planner: ReleasePlanner, stack: string, exi
   }
 }
 
-/** Saves resolving the spec of every service in the namespace. */
+/** A cheap pre-filter, which avoids resolving the spec of every service in the namespace. */
 function mayContest({ routes, published, bound }: ServiceClaims, { spec, ports = [] }: Existing): boolean {
   if (spec.routes?.some((route) => routes.includes(routeKey(route)))) return true
   return [...published, ...bound].some(({ port }) => ports.some((each) => each.published === port || each.target === port))

@@ -1,6 +1,9 @@
 /**
- * Plans a release. An address moves to another service only once that service works, a volume's next owner starts only after the
- * previous one has stopped, and nothing is pruned before all services work. Pure.
+ * Orders the steps of a release, which is one deploy of a stack. It does no I/O: the leader executes the steps, or the client
+ * below feature level 7. An address (an HTTP route or a published port) moves to another service only once that service works. A
+ * volume's next user starts only after the previous one has stopped; this is a "takeover". Nothing is pruned before all services
+ * work, which a `prove` step waits for.
+ * A service's "claims" are the routes, ports and volumes that it uses. A "guard" is an access rule on a route.
  */
 
 import { awaitsCompletion } from '../spec/migration.js'
@@ -33,24 +36,25 @@ import {
 
 const noClaims: ServiceClaims = { routes: [], published: [], bound: [], volumes: [] }
 
-/** The services that hold an address which another service wants. */
+/** The services that hold an address which another service wants, grouped by how they give it up. */
 interface Roles {
-  /** Updated after the switch. */
+  /** Updated only after their addresses have switched to the new owners. */
   readonly late: readonly string[]
   /** Updated at once, because others depend on them or the deploy does not wait. */
   readonly early: readonly string[]
-  /** Like `early`, but they keep a protected route until the switch. */
+  /** Like `early`, but they keep a route that has access rules until the switch. */
   readonly lenders: readonly string[]
-  /** Pruned. */
+  /** Removed by this release. */
   readonly blockers: readonly string[]
-  /** Their wider routes serve a path that the deploy waits to give to another service. */
+  /** They have a broader route that serves a path which the deploy will give to another service. */
   readonly split: readonly string[]
+  /** True if a route with access rules moves to another service. */
   readonly movesGuard: boolean
   /** False for a detached deploy that can return after its writes. */
   readonly waits: boolean
 }
 
-/** The steps before and after the services have proven themselves. */
+/** The steps before (`applying`) and after (`switching`) the wait for all services to work. */
 interface Handover {
   readonly applying: readonly ReleaseAction[]
   readonly switching: readonly ReleaseAction[]
@@ -63,13 +67,14 @@ export class ReleasePlanner {
   readonly takeovers: readonly ServiceTakeover[]
   /** The final specs, by name. */
   readonly specs = new Map<string, ServiceSpec>()
+  /** The services as they were when the release began, by name. */
   readonly found = new Map<string, FoundService>()
   readonly pruned: readonly string[]
-  /** The services that may wait for an address. An unchanged service does so after an unfinished release. */
+  /** The services that may be waiting to receive an address. An unchanged service can be, after an unfinished release. */
   readonly #takers: readonly string[]
   /** The changed services that hold an address which another service wants. */
   readonly #givers: readonly string[]
-  /** The pruned services that do. */
+  /** The pruned services that hold an address which another service wants. */
   readonly #blockers: readonly string[]
   readonly #claims = new Map<object, ServiceClaims>()
 
@@ -83,7 +88,8 @@ export class ReleasePlanner {
     this.#takers = intent.services.flatMap(({ name, action }) =>
       action === 'write' || (intent.sharesAddresses && (action === 'keep' || action === 'retry')) ? name : [],
     )
-    // The next version may lack the path that is split off. But the new service may need that version's pre-deploy command.
+    // A service that loses a path counts too, because its next version may no longer serve that path. The exception is a version
+    // with a pre-deploy command, which the path's new owner may need.
     this.#givers = [...this.specs].flatMap(([name, { preDeploy }]) =>
       this.#isInTheWay(name) || (this.#isSplit(name) && !preDeploy) ? name : [],
     )
@@ -97,11 +103,13 @@ export class ReleasePlanner {
     return found ? this.#claimsOf(found, found) : noClaims
   }
 
+  /** What the service will claim after the release. */
   wanted(name: string): ServiceClaims {
     const spec = this.specs.get(name)
     return spec ? this.#claimsOf(spec, { spec }) : this.initialClaims(name)
   }
 
+  /** The final claims of the other services that may receive an address. */
   wantedBesides(name: string): readonly ServiceClaims[] {
     return this.#takers.flatMap((other) => (other === name ? [] : this.wanted(other)))
   }
@@ -136,7 +144,7 @@ export class ReleasePlanner {
     ]
   }
 
-  /** The writes that come before the services prove themselves. A rollback never waits for a migration before it writes. */
+  /** The writes that come before the `prove` step. A rollback never waits for a migration before it writes. */
   #writes({ late, waits }: Roles, vacating: readonly ReleaseAction[]): readonly ReleaseAction[] {
     const { services, awaitsMigrations, isRollback } = this.intent
     const writes = new Map<string, readonly ReleaseAction[]>()
@@ -194,7 +202,7 @@ export class ReleasePlanner {
     return found ? routesWanted(found.spec, this.wantedBesides(name)) : []
   }
 
-  /** Resolving a spec validates it, which is slow. Most specs claim nothing. */
+  /** Caches the claims, and skips specs that can have none, because resolving a spec validates it, which is slow. */
   #claimsOf(key: object, { spec, ports }: Pick<FoundService, 'spec'> & Partial<FoundService>): ServiceClaims {
     const claims = this.#claims.get(key) ?? ((spec.ports ?? spec.routes ?? spec.task.mounts) ? claimsOf(spec, ports) : noClaims)
     this.#claims.set(key, claims)
@@ -202,8 +210,9 @@ export class ReleasePlanner {
   }
 
   /**
-   * The store keeps each address with its owner until a `serve` step. A lender goes on declaring its protected route, because the
-   * route would otherwise move as soon as its successor works, even if the release then fails.
+   * Plans the handover from feature level 7 on, where two services may declare one address and the owner keeps it until a `serve`
+   * step. A lender keeps declaring its route with access rules. That route would otherwise move as soon as its successor works,
+   * even if the release then fails.
    */
   #withServedAddresses({ early, late, lenders, blockers, split }: Roles, writes: readonly ReleaseAction[]): Handover {
     const serve = (name: string, owners: readonly string[]): readonly ReleaseAction[] =>
@@ -214,7 +223,7 @@ export class ReleasePlanner {
         : []
     const stopped = [...blockers, ...early].filter((name) => this.#isStopped(name))
     const running = [...late, ...lenders, ...blockers, ...split].filter((name) => !stopped.includes(name))
-    // A stopped owner serves nobody, so its successor need not prove itself first.
+    // A stopped owner serves no traffic, so its successor gets the address without waiting for the `prove` step.
     const serveEarly = (name: string) => (serve(name, running).length > 0 ? [] : serve(name, stopped))
     return {
       applying: [
@@ -233,6 +242,10 @@ export class ReleasePlanner {
     }
   }
 
+  /**
+   * Drops addresses that a service declares but does not serve, if a third service now wants them. At most two services may
+   * declare one address.
+   */
   #withdrawals(): readonly ReleaseAction[] {
     const declares = (name: string, address: string): boolean => addressesIn(this.initialClaims(name)).includes(address)
     const hasNewTaker = (address: string): boolean =>
@@ -243,7 +256,10 @@ export class ReleasePlanner {
     })
   }
 
-  /** The adapter for managers below level 7, which let only one service declare an address. */
+  /**
+   * Plans the handover below feature level 7, where only one service may declare an address. Successors first get a temporary
+   * spec without the contested addresses.
+   */
   #withInterimSpecs({ early, late, lenders, blockers }: Roles, writes: readonly ReleaseAction[]): Handover {
     const running = blockers.filter((name) => !this.#isStopped(name))
     const from = [...running, ...late, ...lenders]
@@ -277,7 +293,10 @@ export class ReleasePlanner {
     }
   }
 
-  /** A job that fails in a rollback must not keep the bad version. The client's last wait reports it. */
+  /**
+   * The step that waits until the services work. A rollback exempts jobs, so that a failing job cannot keep the bad version in
+   * place. The client's final wait reports such a failure.
+   */
   #prove(old: readonly string[]): ReleaseAction {
     const { isRollback, sharesAddresses } = this.intent
     const specOf = (name: string) => this.specs.get(name) ?? this.found.get(name)?.spec
@@ -351,7 +370,10 @@ export class ReleasePlanner {
     return successors.length === 0 ? undefined : { name, untried: [], undo: found.spec, ...inherited, successors }
   }
 
-  /** The changed services that cannot run beside these claims. A service that already shares the volume is not a successor. */
+  /**
+   * The changed services that cannot run while `owner` holds these claims. A service that already shares the volume is not a
+   * successor.
+   */
   #successorsOf(owner: string, claimed: ServiceClaims): readonly string[] {
     if (this.found.get(owner)?.spec.mode?.job !== undefined) return []
     return [...this.specs].flatMap(([name, { mode }]) =>
@@ -379,7 +401,10 @@ export class ReleasePlanner {
     return inPhase('stopping', actions, name)
   }
 
-  /** The volumes that a changed service passes on. It is entangled if its update needs other changes, and so cannot go first. */
+  /**
+   * The volumes that a changed service stops using, and the services that take them. `isEntangled` means that its update depends
+   * on other changes, and so cannot go first.
+   */
   #volumeMoveOf(spec: ServiceSpec) {
     const [{ name }, claimed, wanted] = [spec, this.initialClaims(spec.name), this.wanted(spec.name)]
     const volumes = claimed.volumes.filter((volume) => !wanted.volumes.includes(volume))
@@ -402,7 +427,10 @@ export class ReleasePlanner {
     })
   }
 
-  /** While an update waits for dependencies, empty slots get the old version. That would mount the volume again. */
+  /**
+   * Delays the write of a stopped service until its dependencies have converged. While an update waits for dependencies, missing
+   * replicas start with the old version, which would mount the volume again.
+   */
   #awaitDependencies(name: string): readonly ReleaseAction[] {
     const names = this.#isStopped(name) ? dependenciesOf(this.specs.get(name)).filter((each) => this.specs.has(each)) : []
     return names.length === 0 ? [] : [{ type: 'wait', until: 'converged', names }]
@@ -427,7 +455,7 @@ export class ReleasePlanner {
     return rival ?? (old.length === 1 && added.length === 1 ? old[0] : undefined)
   }
 
-  /** The last wave is not waited for, because no step needs it. */
+  /** Removes services in waves, dependants first. The last wave is not awaited, because no later step depends on it. */
   #remove(names: readonly string[]): readonly ReleaseAction[] {
     const waves = removalWaves(
       names.filter((name) => !this.#isRemovedFirst(name)).flatMap((name) => this.found.get(name) ?? []),
@@ -438,6 +466,10 @@ export class ReleasePlanner {
     ])
   }
 
+  /**
+   * The steps that undo a takeover after a failure: remove the new successors and restart the stopped service, unless a successor
+   * works or still has its port or volume.
+   */
   #restore(
     { name, successors, untried, undo }: ServiceTakeover,
     run: RunProgress,
@@ -492,7 +524,10 @@ export function removalWaves<Each extends { readonly spec: ServiceSpec }>(
   return waves
 }
 
-/** Other services already run several writers at once, and stopping them would cause downtime that their updates avoid. */
+/**
+ * True if the service's updates stop its only task anyway. Other services already run several writers at once, and stopping them
+ * would cause downtime that their updates avoid.
+ */
 function stopsForUpdates({ spec: { mode, update }, replicas }: FoundService): boolean {
   return mode !== 'global' && replicas <= 1 && update?.order !== 'start-first' && update?.canary === undefined
 }

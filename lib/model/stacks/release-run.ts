@@ -1,11 +1,14 @@
-/** What a release must do, its steps, and how far it has come. From feature level 7 this is a part of the release's record. */
+/**
+ * The intent, steps and progress of a release, which is one deploy of a stack. From feature level 7 they are stored in the
+ * release's record, and the leader executes the steps. An "address" is an HTTP route or a published port.
+ */
 import type { ServiceSpec } from '../spec/service.js'
 import type { KeyHolder } from '../tenants/access-key.js'
 import type { ResolvedPort } from '../traffic/port.js'
 
 export const submissionLevel = 7
 
-/** A service as the release found it. */
+/** A service as it was when the release began. */
 export interface FoundService<Spec = ServiceSpec> {
   readonly id: string
   readonly version: number
@@ -86,7 +89,10 @@ export type ServiceAction = { readonly name: string } & (
 
 export type ReleaseAction =
   | ServiceAction
-  /** Waits until all services that are written or unchanged work. `old` are those that give way afterwards. */
+  /**
+   * Waits until all written or unchanged services work. `old` lists the services that are removed or give up something
+   * afterwards.
+   */
   | { readonly type: 'prove'; readonly old: readonly string[]; readonly except: readonly string[] }
   | {
       readonly type: 'wait'
@@ -97,7 +103,7 @@ export type ReleaseAction =
   | { readonly type: 'note' | 'warning'; readonly about: 'prune' | 'handover' | 'volume' | 'rollout'; readonly text: string }
   | { readonly type: 'end' }
 
-/** Makes a `wait` one for migrations. It is not a step type of its own, so that clients of 0.7.0 can follow it. */
+/** Marks a `wait` step as waiting for migrations. It is not a separate step type, so that clients of 0.7.0 can follow it. */
 interface Hold {
   /** The services that stay unchanged until the migrations have succeeded. */
   readonly held: readonly string[]
@@ -151,6 +157,7 @@ export interface RunProgress {
 export interface ReleaseRun extends RunProgress {
   readonly intent: ReleaseIntent<string>
   readonly takeovers: readonly ServiceTakeover<string>[]
+  /** The log index at which the deploy began, which orders concurrent deploys. */
   readonly place: number
   readonly submitter: { readonly name?: string; readonly node?: string; readonly from?: string; readonly key?: KeyHolder }
   /** By the store's clock. */

@@ -1,4 +1,4 @@
-/** The warnings that a release stores for its followers and its history. Pure. */
+/** The warnings stored with a release (one deploy of a stack), for clients that follow its progress and for the stack's history. */
 
 import type { Note } from './note.js'
 import { type Release, warningBytesMax } from './release.js'
@@ -21,7 +21,7 @@ export function storedWarnings(all: readonly Note[]): { readonly warnings: reado
   return { warnings, omitted: all.length - warnings.length }
 }
 
-/** Those of the client, and those of the steps that the leader has finished. */
+/** Combines the client's warnings with those of the steps that the leader has finished. */
 export function warningsOf({ warnings = [], warningsOmitted = 0, run }: Release): readonly Note[] {
   const { steps = [], results = [] } = run ?? {}
   const ofSteps = results.flatMap(({ warning }, at) => {

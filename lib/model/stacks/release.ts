@@ -1,4 +1,7 @@
-/** The replicated record of one deploy of a stack. It needs level 5 and holds no `undefined`. */
+/**
+ * The replicated record of a release, which is one deploy of a stack. It needs feature level 5 and never contains `undefined`.
+ * The fence types order concurrent deploys of a stack, so that an earlier deploy cannot overwrite a later one.
+ */
 
 import type { InNamespace } from '../tenants/namespace.js'
 import type { Note } from './note.js'
@@ -8,8 +11,8 @@ export const releasesLevel = 5
 /** The number of releases that a stack keeps. Its last successful release stays in any case. */
 export const releasesRetained = 10
 /**
- * A deploy that writes keeps other deploys of its stack waiting, until it has been silent for this long. A longer time delays the
- * deploy after a crash; a shorter time lets a slow write be overtaken.
+ * A deploy that is writing blocks other deploys of its stack, until it has not reported for this long. A longer time delays the
+ * next deploy after a crash; a shorter time lets a slow write be overtaken.
  */
 export const claimMs = 10_000
 
@@ -38,7 +41,7 @@ export interface ReleasedService {
   readonly name: string
   readonly id: string
   readonly specVersion: number
-  /** Names the row of its spec. Releases of a stack share the rows of equal specs. */
+  /** The key under which its spec is stored. A stack's releases share equal specs. */
   readonly digest: string
   /** The size of the encoded spec. */
   readonly sizeBytes: number
@@ -63,7 +66,7 @@ export interface Release extends InNamespace {
   /** The time and the version of the last report of a stage. */
   readonly stageAtMs: number
   readonly version: number
-  /** As last recorded. The newest release is evaluated anew at each reading, unless it has succeeded. */
+  /** The last recorded outcome. That of the newest release is recomputed on each read, unless it has succeeded. */
   readonly outcome: ReleaseOutcome
   readonly reason: string
   /** The code of the error with which a failed release rejects. Needs level 8, as do the next three fields. */
@@ -103,7 +106,7 @@ export function specsStoredBy({ services, staged }: Release): readonly StoredSpe
   return staged === undefined ? services : [...services, ...staged]
 }
 
-/** What a deploy will give back, by quota. Its own writes may use that capacity in advance. */
+/** The quota that a deploy will free by pruning or shrinking services. Its own writes may use that capacity in advance. */
 export interface QuotaCredit {
   /** The namespace's use when the deploy began. */
   readonly before: Readonly<Record<string, number>>
@@ -131,7 +134,7 @@ export function isClaimed({ stage, stageAtMs }: Release, nowMs: number): boolean
 
 export const fencesLevel = 6
 
-/** What each write of a deploy carries. */
+/** The fencing token that accompanies each write of a deploy. */
 export interface DeployFence {
   readonly stack: string
   /** The deploy's place in line: the log index at which it began. */

@@ -1,4 +1,7 @@
-/** What a stack remembers of a service between two deploys. It needs level 8. */
+/**
+ * What a stack remembers about a service between deploys: the spec of a removed service, or an image that was pulled or built in
+ * advance. Needs feature level 8.
+ */
 
 import type { ServiceSpec } from '../spec/service.js'
 import type { InNamespace } from '../tenants/namespace.js'
@@ -10,7 +13,7 @@ export const retainedServicesMax = 1_000
 /** The exact image that a reference stands for. */
 export interface ImagePin extends Pick<ServiceSpec['task'], 'localImage'> {
   readonly image: string
-  /** The constraint of a built image that only its builder has. */
+  /** The placement constraint for a built image that exists only on the node that built it. */
   readonly builder?: string
 }
 
@@ -24,7 +27,7 @@ export interface RetainedService extends InNamespace {
   readonly removed?: ServiceSpec | undefined
   /** The image that `stacks.pull` or `stacks.build` has found. */
   readonly prepared?: ImagePin
-  /** The image that the service had then. Any third image is newer than the prepared one. */
+  /** The service's image when `prepared` was recorded. If the service now has neither image, its own is the newer one. */
   readonly preparedOver?: string
 }
 

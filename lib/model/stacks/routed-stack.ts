@@ -1,4 +1,7 @@
-/** Remembers that a stack was deployed with the option `routed`. */
+/**
+ * Remembers that a stack was deployed with the option `routed`, which gives it networks whose container addresses work across
+ * nodes.
+ */
 import { stackLabel } from './stack-label.js'
 
 /**

@@ -1,7 +1,10 @@
 /** Names the stack that deployed a service, network, secret or config, as in Swarm. */
 export const stackLabel = 'com.docker.stack.namespace'
 
-/** Holds the name of a secret's or config's first generation. It tells a counted name from a name that a user ended with `-2`. */
+/**
+ * Secrets and configs are immutable, so later generations get a numbered name. This label holds the first generation's name,
+ * which distinguishes a generated `-2` suffix from one that a user chose.
+ */
 export const generationLabel = 'skein.generation-of'
 
 export function generationOf({

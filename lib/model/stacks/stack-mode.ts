@@ -70,7 +70,10 @@ export function modeOfService({ labels }: { readonly labels?: Readonly<Record<st
   return labels?.[modeLabels.mode] === 'compose' ? 'compose' : 'swarm'
 }
 
-/** Most servers exit with 0 on `docker stop`. Compose mode calls that complete, but a deploy or a start must not leave them down. */
+/**
+ * Guesses whether a service is a long-running server. Most servers exit with 0 on `docker stop`. Compose mode treats that as
+ * completion, but a deploy or a start must not leave them down.
+ */
 export function isServer({ ports = [], routes = [], task }: ServiceSpec): boolean {
   return ports.length > 0 || routes.length > 0 || task.health?.command !== undefined
 }

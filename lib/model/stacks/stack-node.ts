@@ -1,4 +1,7 @@
-/** The node of a stack in Compose mode, and the project files that its services read there. Pure. */
+/**
+ * A stack in Compose mode runs on one node, through a generated placement constraint. Its record says which node that is now, and
+ * tracks the files of the project directory that its services mount there.
+ */
 
 import type { InNamespace } from '../tenants/namespace.js'
 import { stackLabel } from './stack-label.js'
@@ -44,7 +47,7 @@ export function stackConstraintOf(spec: Placed): string | undefined {
   return spec.placement?.constraints?.includes(constraint) ? constraint : undefined
 }
 
-/** The spec as placement reads it while its stack is on this node. */
+/** Rewrites the generated constraint and the node label for a stack that is now on `node`. */
 export function onStackNode<Spec extends Placed>(spec: Spec, node: string): Spec {
   const [was, now] = [stackConstraintOf(spec), nodeConstraint(node)]
   if (was === undefined || was === now) return spec

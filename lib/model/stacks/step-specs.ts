@@ -1,4 +1,7 @@
-/** Translates the steps of a release into specs. An address that two services may not declare at once needs interim specs. Pure. */
+/**
+ * Computes the service spec that each step of a release (one deploy of a stack) writes. While a route or published port moves
+ * between services, a step may write a temporary spec with or without it.
+ */
 
 import type { HealthCheck } from '../spec/health.js'
 import { resolveServiceSpec } from '../spec/resolve-service.js'

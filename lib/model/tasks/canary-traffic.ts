@@ -1,11 +1,20 @@
-/** Evaluates a canary by its requests. Pure. */
+/**
+ * Decides from its error rate whether a canary has failed or may be promoted. With few requests, a binomial test keeps chance
+ * errors from failing a good version.
+ */
 import type { RequestCount, VersionCounts } from './canary.js'
 
 /** From this many requests on, the rate itself decides. With fewer, two unlucky responses would condemn a version. */
 const manyRequests = 50
-/** Errors that a sound version has this seldom fail the canary. The counts are evaluated every second, which multiplies the risk. */
+/**
+ * The canary fails if a good version would have this many errors with less than this probability. It is small because the test is
+ * repeated every second.
+ */
 const failingChance = 0.001
-/** Errors that a sound version has this seldom hold a promotion back. With a smaller value, one error in three requests passes. */
+/**
+ * Promotion waits if a good version would have this many errors with less than this probability. With a smaller value, one error
+ * in three requests would pass.
+ */
 const doubtfulChance = 0.2
 
 /** Why the canary has failed. Undefined if it has not, or not yet. */
@@ -14,7 +23,10 @@ export function trafficFault(counts: VersionCounts, maxErrorRate: number): strin
   return `the canary failed ${countText(counts.canary)}, above maxErrorRate ${percentText(maxErrorRate)}; the old version failed ${countText(counts.old)}`
 }
 
-/** Why a canary that has not failed cannot be promoted yet. The old version's errors do not excuse one that has served nobody. */
+/**
+ * Why a canary that has not failed cannot be promoted yet. The old version's errors do not excuse a canary whose requests have
+ * all failed.
+ */
 export function promotionBlocker(counts: VersionCounts, maxErrorRate: number): string | undefined {
   const { requests, errors, unanswered = 0 } = counts.canary
   if (unanswered > requests - errors) return `the canary has not answered ${unanswered} of ${requests + unanswered} requests`
@@ -29,7 +41,10 @@ export function trafficText({ canary, old }: VersionCounts): string {
   return `the canary failed ${countText(canary)}; the old version failed ${countText(old)}`
 }
 
-/** The chance of at least the canary's errors, for a version that fails exactly as often as it may: the tail of the binomial. */
+/**
+ * The probability of at least the canary's number of errors, for a version with exactly the allowed error rate (the binomial
+ * tail). Returns 1 within that rate, and otherwise 0 from `manyRequests` on.
+ */
 function chanceOf({ canary, old }: VersionCounts, maxErrorRate: number): number {
   const { requests, errors } = canary
   // Without the added request, one error in the old version's only request would excuse any canary.

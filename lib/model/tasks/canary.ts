@@ -1,4 +1,4 @@
-/** A canary is the first stage of a rollout: a few tasks of the new version get a share of the requests, and are evaluated by it. Pure. */
+/** The settings, stored state and request counts of canary rollouts. */
 
 /**
  * A canary is the first stage of a rollout: a few tasks of the new version get a share of the requests, and their error rate
@@ -76,11 +76,11 @@ export interface RequestCount {
   readonly requests: number
   /** Requests that ended with a 5xx response. */
   readonly errors: number
-  /** Requests that a canary has got, and has not begun to respond. Absent if there are none. */
+  /** Requests that a canary has received, but has not begun to respond to. Absent if there are none. */
   readonly unanswered?: number | undefined
 }
 
-/** The requests of a canary beside those of the version that it would replace. */
+/** The request counts of a canary and of the version that it would replace. */
 export interface VersionCounts {
   /** The requests of the new version. */
   readonly canary: RequestCount

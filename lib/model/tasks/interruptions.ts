@@ -17,7 +17,7 @@ interface Update {
   readonly spec: ServiceSpec
 }
 
-/** Empty if the cluster cannot tell, because the update itself must not fail for that. */
+/** Returns no warnings if the cluster cannot provide a plan, because that must not fail the update. */
 export async function interruptionWarnings(
   updates: readonly Update[],
   plan: (specs: readonly ServiceSpec[]) => Promise<readonly ServicePlan[]>,
@@ -36,7 +36,7 @@ export async function interruptionWarnings(
     )
 }
 
-/** A plan copies the leader's tables, so most updates should need none. A namespace may give reservations by default. */
+/** A cheap pre-check, because a plan copies the leader's tables. A namespace counts because it may add default reservations. */
 function mayLackCapacity({ current, spec }: Update): boolean {
   if (current.desired !== 1 || current.running !== 1 || isDeepStrictEqual(current.spec.task, spec.task)) return false
   const isBounded = (spec.task.resources ?? spec.placement ?? current.namespace) !== undefined

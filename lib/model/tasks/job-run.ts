@@ -1,11 +1,11 @@
-/** The replicated history of a job's runs. It needs level 5 and holds no `undefined`. */
+/** The replicated history of a job's runs. It needs feature level 5 and never contains `undefined`. */
 
 /** `timed-out`: the run reached `mode.deadlineMs`. `stopped`: another run took its place. */
 export const runStates = ['running', 'succeeded', 'failed', 'timed-out', 'stopped'] as const
 /** The state of one run of a job. */
 export type RunState = (typeof runStates)[number]
 
-/** More runs make every read of the service larger. Events reach further back. */
+/** Keeping more runs would make every read of the service larger. The event log has older runs. */
 export const jobRunsRetained = 10
 
 export interface RunRecord {

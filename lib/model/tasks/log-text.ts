@@ -1,4 +1,7 @@
-/** A line of a log as a person reads it. The nodes' search and the dashboard share these rules. Pure. */
+/**
+ * Prepares log lines for display: strips terminal escape codes, parses JSON lines and groups stack traces. Log search on the
+ * nodes and the dashboard share these rules.
+ */
 
 /** A longer line is matched in parts of this many pieces, 1 MiB, so that a task without line breaks cannot fill the memory. */
 export const piecesMax = 64
@@ -65,12 +68,18 @@ export function levelText([, value]: LogField): string {
   return numberedLevels[Number(value) / 10 - 1] ?? value
 }
 
-/** Whether a field is shown beside the message. A row has its time already, and a value of several lines stands below it. */
+/**
+ * Whether a field is shown on the message's row. Timestamps are not, because the row has its own. Multi-line values go below the
+ * row.
+ */
 export function isInline([name, value]: LogField): boolean {
   return !/^(?:time|ts|@?timestamp|@t)$/.test(name) && !value.includes('\n')
 }
 
-/** The form in which a search finds a JSON line, beside its raw text: `error refused order=7`, and the other fields below. */
+/**
+ * The text that a search matches for a JSON line, in addition to the raw line: `error refused order=7`, with the other fields
+ * below.
+ */
 export function jsonText({ level, message, fields }: JsonLine): string {
   const row = [level && levelText(level), message, ...fields.filter(isInline).map((field) => field.join('='))]
   const others = [level, ...fields.filter((field) => !isInline(field))]

@@ -1,4 +1,7 @@
-/** Containers outlive their peer, so the cluster waits for the peer before it replaces them. Pure. */
+/**
+ * Containers keep running when the skein process (the peer) on their node crashes or restarts. The leader therefore waits for the
+ * peer to return before it replaces those tasks.
+ */
 
 import { type Abilities, driverOf, isContainer } from '../nodes/driver-abilities.js'
 import { abilitiesOn } from '../nodes/driver-status.js'
@@ -14,15 +17,18 @@ export const containerWaitMs = 5_000
 /** The wait after a peer stopped and kept its containers. It covers an upgrade of skein. */
 export const peerRestartWaitMs = 60_000
 
-/** Whether a task in this state keeps running without its peer. A self-fencing task never does. */
+/**
+ * Whether a task in this state keeps running without its peer. A self-fencing task, which must stop when its node loses contact,
+ * never does.
+ */
 export function outlivesPeer(template: Template, state: TaskState, { recover }: Abilities): boolean {
   const isRetained = recover && isContainer(template) && template.selfFenceAfterMs === undefined
   return isRetained && taskStateRank(state) >= taskStateRank('starting') && !isTerminal(state)
 }
 
 /**
- * The leader time until which a task on a down node is not replaced, or undefined if there is no wait. A node that went down
- * through silence gets no wait, because that decision itself takes longer than `containerWaitMs`.
+ * The leader time until which a task on a down node is not replaced, or undefined if there is no wait. A node that was marked
+ * down for being unresponsive gets no wait, because that decision itself takes longer than `containerWaitMs`.
  */
 export function awaitedUntilMs(task: Task, template: Template, node: Node | undefined): number | undefined {
   if (task.desired !== 'running' || !outlivesPeer(template, task.observed, abilitiesOn(node, driverOf(template))))

@@ -1,6 +1,7 @@
 /**
- * A task has run for some period only if its node has observed it throughout, and has reported since. The leader's clock alone says
- * nothing about a stalled node, and a heartbeat alone says nothing about the tasks of an unreachable engine. Pure.
+ * Lets the leader confirm that a task has really run for a period, such as a rollout's `monitorMs`. The task's node must have
+ * observed it throughout, and reported afterwards. Elapsed time alone is not enough, because the node may have stalled. Nor is a
+ * heartbeat, because the node's Docker engine may be unreachable.
  */
 
 import { type Task, taskId } from './task.js'
@@ -29,7 +30,9 @@ export interface NodeReports {
 /** A task, or any task without a gap on a node. */
 export type ReportedTask = Pick<Task, 'node'> | Pick<Task, 'node' | 'service' | 'slot' | 'generation'>
 
-/** A new leader assumes that a node had reported until this long ago. By default, a node that is silent for longer is down. */
+/**
+ * A new leader assumes that a node had reported until this long ago. By default, a node that is unresponsive for longer is down.
+ */
 export const inheritedMs = 60_000
 
 export const noGaps: ObservationGaps = new Map()

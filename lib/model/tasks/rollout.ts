@@ -1,4 +1,8 @@
-/** The replicated records of a rollout, of earlier versions and of a drain. They need level 3 and hold no `undefined`. */
+/**
+ * The replicated records of a rolling update (rollout), of the earlier versions kept for rollback, and of a node drain. They need
+ * feature level 3 and never contain `undefined`. A slot is one replica. A version is "proven" once it has passed its trial, which
+ * means running for `monitorMs`.
+ */
 import type { CanaryRecord } from './canary.js'
 import type { RollbackPolicy } from './rollout-policy.js'
 
@@ -14,7 +18,7 @@ export const trialSlotsLevel = 9
 
 /** The change of a service to one spec version. A new leader continues it from this record and the tasks. */
 export interface Rollout {
-  /** The first spec version that belongs to this rollout. A new try raises the service's version, but not this one. */
+  /** The first spec version that belongs to this rollout. A retry raises the service's version, but not this one. */
   readonly specVersion: number
   readonly phase: RolloutPhase
   readonly startedAtMs: number
@@ -108,7 +112,10 @@ export function isReverted(service: {
   return (service.reverted?.specVersion ?? 0) >= (service.rollout ?? service).specVersion
 }
 
-/** True if the current version has had unobserved time, and has not been proven since. The age of its tasks then says nothing. */
+/**
+ * True if a node could not observe a task of the current version for a time, and the version has not been proven since. The age
+ * of its tasks is then no evidence that it works.
+ */
 export function wasUnobserved(
   service: Parameters<typeof isProven>[0] & { readonly unobserved?: { readonly specVersion: number } },
 ): boolean {
@@ -148,15 +155,15 @@ export interface RetainedVersion {
   readonly verdict: 'good' | 'failed' | 'unproven'
   /** The service's `restartedVersion` at that time, or 0. */
   readonly restartedVersion: number
-  /** The version was replaced at level 6 or above, so the service's `lasting` has every such change since. */
+  /** The version was replaced at level 6 or above, so the service's `lasting` lists every `LastingChange` since. */
   readonly isTracked?: true
   /** The service's ports had been probed by then, so a good verdict means that the version listens. */
   readonly isProbed?: true
 }
 
-/** The last change of one setting apart from a version. A rollback to an earlier version keeps it. */
+/** The last change of one unversioned setting, such as a route or a label. It survives a rollback to an earlier version. */
 export interface LastingChange {
-  /** See `spec-settings`. */
+  /** Identifies the setting, such as `['routes', 'example.com/', 'allow']`. */
   readonly path: readonly string[]
   /** The service's spec version after the change. That version's spec has the value. */
   readonly specVersion: number
@@ -164,7 +171,7 @@ export interface LastingChange {
   readonly madeVersion?: true
 }
 
-/** @param kept Oldest first. */
+/** @param retained Oldest first. */
 export function lastGood(retained: readonly RetainedVersion[] = []): RetainedVersion | undefined {
   return retained.findLast(({ verdict }) => verdict === 'good')
 }
@@ -172,7 +179,7 @@ export function lastGood(retained: readonly RetainedVersion[] = []): RetainedVer
 export const defaultDrainTimeoutMs = 60_000
 export const stoppedNamesMax = 100
 
-/** A paced drain. A drained node without this record loses all its tasks at once. */
+/** A drain that moves tasks gradually. A drained node without this record loses all its tasks at once. */
 export interface Drain {
   /** Tasks that are still on the node at this time are stopped. */
   readonly untilMs: number

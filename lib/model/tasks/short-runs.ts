@@ -5,7 +5,10 @@ import { isServer } from '../stacks/stack-mode.js'
 import { endedByOwnFault, type Task } from './task.js'
 import { hasReason, type TaskWithReason } from './task-status.js'
 
-/** Servers have shorter restart delays, and one that exits with 0 must not pass for a periodic task. */
+/**
+ * The shortest restart delay that counts as a schedule. Servers have shorter delays, and one that exits with 0 must not be
+ * mistaken for a periodic task.
+ */
 const periodLeastMs = 60_000
 
 type Attempt = TaskWithReason & Pick<Task, 'observed' | 'generation'>

@@ -1,4 +1,4 @@
-/** What further nodes would have to offer so that all tasks of a service can run. It needs level 5. */
+/** Describes the extra node capacity that a service's pending tasks need. Needs feature level 5. */
 import { formatMemory } from '../../base/text/size-text.js'
 import { tasksText } from './rebalance.js'
 
@@ -20,7 +20,7 @@ export interface Shortage {
   readonly constraints: readonly string[]
 }
 
-/** `3 tasks waiting for at least 1 more node: 1.5 CPUs, 768 MiB of formatMemory, 3 gpu` */
+/** Formats a shortage, such as `3 tasks waiting for at least 1 more node: 1.5 CPUs, 768 MiB of memory, 3 gpu`. */
 export function shortageText({ tasks, nodes, cpus, memoryBytes, generic, constraints }: Shortage): string {
   const needs = [
     ...(cpus > 0 ? [cpus === 1 ? '1 CPU' : `${cpus} CPUs`] : []),

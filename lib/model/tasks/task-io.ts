@@ -1,4 +1,7 @@
-/** A running task's output, commands and statistics, as drivers give them and clients get them. */
+/**
+ * The types for a task's logs, exec commands and resource statistics, shared by drivers and clients. A unit is a driver's handle
+ * for one task.
+ */
 
 /** The dimensions of a command's terminal, at its start or after a resize. */
 export interface TerminalSize {
@@ -15,13 +18,13 @@ export interface ExecOptions {
   /** The command is a health probe, which must not outlive an abort. */
   readonly isProbe?: boolean | undefined
   /**
-   * The command prints a backup. All its output must arrive, however slowly it is read. It must not outlive an abort, nor run
-   * beside an earlier command with the same key.
+   * Set if the command prints a backup. All its output must arrive, however slowly it is read. It must not outlive an abort, nor
+   * run at the same time as an earlier command with the same key.
    */
   readonly backupKey?: string | undefined
   /**
-   * Takes what keeps the command from its task, and undefined once the command has reached it. A probe that fails or times out
-   * in between has no result.
+   * Called with the reason while the command cannot reach its task, and with undefined once it has. A probe that fails or times
+   * out in between has no result.
    */
   readonly onDelay?: ((reason: string | undefined) => void) | undefined
   /** Receives the output. If it returns a promise, the driver waits for it before reading more. */

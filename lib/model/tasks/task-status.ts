@@ -1,4 +1,7 @@
-/** How a task's reason is sent and stored: as frozen text that every release reads, with the typed reason beside it. Pure. */
+/**
+ * Encodes and decodes why a task is in its state. The reason is sent and stored as a message with fixed wording, which every
+ * release can parse, and optionally as a structured `reason`.
+ */
 import { legacyTaskText, parseTaskText } from '../legacy-text/tasks.js'
 import { readTaskReason } from '../reasons/read-task.js'
 import { describeTaskReason, type TaskReason } from '../reasons/task.js'
@@ -18,7 +21,7 @@ export const reasonLevel = 7
 /** The longest message that the cluster stores. */
 const storedCharsMax = 300
 
-/** Every task passes through these. Their text identifies them, which saves an object in each of 100,000 records. */
+/** The reasons of a task's normal lifecycle. They are stored as text only, which saves an object in each of 100,000 records. */
 const routine: ReadonlySet<TaskReason['code']> = new Set([
   'waiting-for-node',
   'placed',
@@ -72,7 +75,7 @@ export function reportedStatus(report: {
 }
 
 /**
- * The record or report with another status. Its former reason never survives.
+ * Copies a record or report with a new status, dropping its old reason.
  *
  * @param changes Further fields. On Node 20, spreading the result instead gives each frozen record a hidden class of its own.
  */

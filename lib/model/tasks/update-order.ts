@@ -1,4 +1,7 @@
-/** The order of an update, as far as a spec decides it. Pure. */
+/**
+ * Chooses between start-first and stop-first for a service's updates. A self-fencing task must never run twice, so it always
+ * stops first.
+ */
 
 import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
 import { claimsOfTask } from '../traffic/port.js'

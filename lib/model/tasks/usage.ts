@@ -1,4 +1,7 @@
-/** What tasks use and what proxies pass to them, as nodes report it and planners read it. None of it enters the log. Pure. */
+/**
+ * The resource usage of tasks and the traffic metrics of proxies, as nodes report them to the leader, with functions to sum them.
+ * None of this is written to the Raft log.
+ */
 
 /** A metric summed over the tasks for which it is known. */
 export interface UsageSum {
@@ -30,11 +33,11 @@ export interface TrafficSample {
   readonly inFlight: number
   /** The durations of the requests that have ended, added up. */
   readonly latencySumMs: number
-  /** Those requests by duration: a bucket's number and its count, in turn. See `bucketOf`. */
+  /** A sparse histogram of those durations, as alternating bucket numbers and counts. See `bucketOf`. */
   readonly latencies: readonly number[]
 }
 
-/** What all proxies of a node pass on. */
+/** The traffic through all proxies of a node. */
 export interface NodeTraffic {
   /** By the id of a service or a task. */
   readonly byId: ReadonlyMap<string, TrafficSample>
@@ -60,7 +63,7 @@ export interface UsageRow {
   readonly metricFault?: string
   /** The tasks that start, stop or fail their ready check. */
   readonly unready?: Pick<TaskMetrics, 'cpus' | 'memoryBytes'>
-  /** Absent while nothing passes. The tasks may run on any node. */
+  /** Absent while this node's proxies see no traffic for the service. The tasks that receive it may run on any node. */
   readonly traffic?: TrafficSample
 }
 
@@ -68,8 +71,8 @@ export interface UsageRow {
 export interface ServiceSums extends Omit<UsageRow, 'traffic'> {
   readonly traffic: TrafficSample
   /**
-   * The nodes that are not down and have no fresh metrics: they are silent, have just started, or run an earlier release. While
-   * there are any, `traffic` is only a lower bound.
+   * The number of nodes that are not down but have no fresh metrics: they are unresponsive, have just started, or run an earlier
+   * release. While there are any, `traffic` is only a lower bound.
    */
   readonly unreportedNodes: number
   /** The time since the least recent of the summed nodes confirmed its metrics. A node without requests does so twice a minute. */
@@ -125,7 +128,7 @@ export function addTraffic(a: TrafficSample, b: TrafficSample, weight = 1): Traf
   }
 }
 
-/** Absent only if both are. */
+/** Adds two optional numbers. The result is undefined only if both are. */
 export function addKnown(a: number | undefined, b: number | undefined): number | undefined {
   return a === undefined ? b : a + (b ?? 0)
 }
@@ -147,7 +150,7 @@ export function addRows(a: UsageRow, b: UsageRow): UsageRow {
   })
 }
 
-/** Of all tasks, ready or not. */
+/** The total over all tasks, ready or not. */
 export function totalOf(row: UsageRow, metric: 'cpus' | 'memoryBytes'): number | undefined {
   return addKnown(row[metric]?.total, row.unready?.[metric])
 }

@@ -8,7 +8,7 @@ export const keyRoles = ['viewer', 'coordinator', 'deployer', 'admin'] as const
 /** What an access key may do. See docs/guides/access.md. */
 export type KeyRole = (typeof keyRoles)[number]
 
-/** What the API gate knows about the key of a caller. */
+/** The facts about a caller's key that are used to authorise API calls. */
 export interface KeyHolder {
   readonly id: string
   readonly name: string
@@ -35,7 +35,7 @@ export interface AccessKeyRecord extends InNamespace {
   /** An admin of the cluster. Its name counts among those of `default`. */
   readonly reachesAll?: true
   readonly expiresAtMs?: number
-  /** The start of the last hour in which the key had a link. */
+  /** The start of the last hour in which a client was connected with the key. */
   readonly usedAtMs?: number
   readonly createdBy: string
   readonly createdAtMs: number
@@ -48,22 +48,23 @@ export interface RevokedKey extends KeyHolder {
 }
 
 /**
- * A certificate that the strings of access keys pin in place of the root. It signs whichever roots the cluster has, so a key
- * outlasts a rotation and a restore. Each root gets a new anchor, because whoever stole the old root has the old anchor too.
+ * A trust anchor: the certificate that an access key pins instead of the cluster's root CA. It signs whichever roots the cluster
+ * has, so a key survives a root rotation and a restore. Each root gets a new anchor, because whoever stole the old root has the
+ * old anchor too.
  */
 export interface KeyAnchor {
   /** The digest of `certificate`. */
   readonly id: string
   readonly certificate: Uint8Array
-  /** The private key. */
+  /** The private key, encrypted. */
   readonly sealed: Uint8Array
-  /** The digest of the root that issued when the anchor was made. */
+  /** The digest of the issuing root at the time when the anchor was created. */
   readonly root: string
 }
 
 /** A list of all keys must fit into one message. */
 export const accessKeysMax = 20_000
-/** The holder of a key that was revoked before these learns only that the key is unknown. */
+/** How many revoked keys are remembered. An older one is rejected as unknown instead of as revoked. */
 export const revokedKeysRetained = 10_000
 
 const nameSchema = text(/^[A-Za-z0-9][\w.@-]{0,62}$/, '1 to 63 letters, digits, -, _, . and @, first a letter or digit')

@@ -5,12 +5,12 @@ export const grantedHostForm = /^(?=.{1,253}$)(?:\*\.)?[-\w]{1,63}(?:\.[-\w]{1,6
 
 export type PortRange = readonly [from: number, to: number]
 
-/** The wildcard that takes this host. As in routes, `*` stands for one label. */
+/** The wildcard that matches this host. As in routes, `*` stands for one label. */
 function wildcardOf(host: string): string {
   return host.replace(/^[^.]*/, '*')
 }
 
-/** True if every request that a route for `host` takes is one of the granted names. */
+/** True if the grants cover every name that a route for `host` matches. */
 export function coversHost(granted: readonly string[], host: string): boolean {
   return granted.includes(host) || granted.includes(wildcardOf(host))
 }

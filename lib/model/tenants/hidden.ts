@@ -1,4 +1,4 @@
-/** What a viewer's key may not see of a spec. Pure. */
+/** Redacts environment values, request headers and credentials from API responses to access keys with the `viewer` role. */
 
 /** Stands for the value of a variable, or of a header that a route sends to its tasks. */
 export const hiddenValue = '(hidden)'
@@ -8,7 +8,10 @@ export function isPrivateLabel(name: string): boolean {
   return /^traefik\.http\.middlewares\.[^.]+\.(?:(?:basic|digest)auth\.users|headers\.customrequestheaders)\b/i.test(name)
 }
 
-/** The drivers of logs and volumes read no secret, so their options hold logins: `splunk-token`, `o=password=…`, or a URL's user. */
+/**
+ * Logging and volume drivers cannot read secrets, so their options may contain credentials: `splunk-token`, `o=password=…`, or a
+ * URL's user.
+ */
 function isLogin(field: string | undefined, name: string, value: unknown): boolean {
   if (!/^(?:options|driverOptions|Options|DriverOpts)$/.test(field ?? '') || typeof value !== 'string') return false
   return /pass|token|secret|key/i.test(name) || /(?:pass|token|secret|key)\w{0,16}=|:\/\/[^/@]*@/i.test(value)
@@ -30,7 +33,7 @@ export function withoutValues(value: unknown, field?: string): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, redact(name, inner)]))
 }
 
-/** Release 0.5.0 kept what Docker's clients sent in a note, with the logins. */
+/** Release 0.5.0 stored what Docker clients sent in the spec's `note`, including credentials. */
 function noteWithoutLogins(note: string): string {
   try {
     return /"(?:Options|DriverOpts)":/.test(note) ? JSON.stringify(withoutValues(JSON.parse(note))) : note

@@ -1,4 +1,7 @@
-/** Finds what a namespace may not use in a spec, a network or a build, and says who can allow it. Pure. */
+/**
+ * Enforces namespace isolation for service specs, networks and builds. Risky settings belong to groups, such as `privileged` or
+ * `host-paths`, which are closed until the cluster's admin allows them for a namespace. Host names and ports must be granted too.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import { driverOf } from '../nodes/driver-abilities.js'
@@ -24,7 +27,10 @@ export interface PolicyViolation {
 
 type Tenant = Pick<Namespace, 'name' | 'allow' | 'hosts' | 'ports' | 'priorityMax'>
 
-/** Apply reads these rows, so a change of a rule needs a new level. */
+/**
+ * `tenant: true` permits a field; a group name means that the group must be allowed. Managers use these rules when applying the
+ * log, so changing one needs a new feature level.
+ */
 const networkRows = {
   internal: { tenant: true },
   // A chosen subnet could take over the routes to other networks, or to the node's neighbours.
@@ -48,7 +54,10 @@ const buildRows: TenantRows = {
 /** An error is stored with its command's outcome, so it must stay small. */
 const violationsMax = 20
 
-/** A task without an image asks for a driver that it does not name. */
+/**
+ * The spec's restricted settings. The default driver is filled in first, because a task without an image implicitly uses the
+ * `process` driver.
+ */
 function guardedInSpec(spec: ServiceSpec): readonly GuardedSetting[] {
   return [...guardedIn({ ...spec, task: { ...spec.task, driver: driverOf(spec.task) } }, specFields)]
 }

@@ -92,7 +92,7 @@ const defaults: Readonly<Record<keyof ResourceDefaults, Schema>> = {
 }
 
 /**
- * Validates a change, and gives its lists one spelling.
+ * Validates a change, and normalises and deduplicates its lists.
  * @param quotas The known quotas by name.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */

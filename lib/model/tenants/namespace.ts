@@ -1,4 +1,7 @@
-/** A namespace holds one team's objects. Records of `default` name no namespace, so they keep the bytes of earlier releases. */
+/**
+ * A namespace holds one team's objects. Records in `default` omit the `namespace` field, so their encoding is the same as in
+ * earlier releases.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import { checkSchema, text } from '../validate.js'
@@ -55,7 +58,7 @@ export function checkNamespaceName(value: unknown, path = 'name'): string {
 /** Tells a namespace from a later one of the same name. */
 export type NamespaceRef = Pick<Namespace, 'id' | 'name'>
 
-/** Ends a watch or a subscription, which never follows a later namespace of the same name. */
+/** The error that ends a watch or a subscription. Neither continues into a later namespace of the same name. */
 export function namespaceRemoved(name: string): SkeinError<'ERR_SKEIN_NOT_FOUND'> {
   return new SkeinError('ERR_SKEIN_NOT_FOUND', `namespace ${name} was removed`, { kind: 'namespace', ref: name })
 }
@@ -76,7 +79,7 @@ export function canSee(
   return namespaceOf(record) === namespace || seesAll === true || (node !== undefined && record.node === node)
 }
 
-/** One sort of what a namespace holds, such as `services: db, web and 3 more`. */
+/** Summarises a namespace's objects of one kind, such as `services: db, web and 3 more`. */
 export function contentLine(
   { sort, count, names }: { readonly sort: string; readonly count: number; readonly names: readonly string[] },
   namesMax = names.length,

@@ -44,7 +44,7 @@ export interface Quota {
   readonly configs?: number
   /** The data and the labels of all configs. */
   readonly configBytes?: number
-  /** The number of spare copies of volumes. */
+  /** The number of volume snapshots and other spare copies of volumes. */
   readonly volumeCopies?: number
   /** The data in all spare copies of volumes. */
   readonly volumeCopyBytes?: number
@@ -66,7 +66,7 @@ export interface Quota {
   readonly duties?: number
   /** Queues that have a job, a schedule or a setting. */
   readonly queues?: number
-  /** The jobs and schedules of all queues. Completed jobs make room. */
+  /** The jobs and schedules of all queues. Completed jobs are deleted to stay within it. */
   readonly queueJobs?: number
   /** Those jobs with their data, results and errors. */
   readonly queueBytes?: number
@@ -74,9 +74,9 @@ export interface Quota {
   readonly machines?: number
   /** The checkpoints of all state machines, with the commands since. */
   readonly machineBytes?: number
-  /** The leader's backlog of recent messages, counting 512 bytes more for each. The oldest make room. */
+  /** The leader's backlog of recent messages, counting 512 bytes more for each. The oldest are dropped to stay within it. */
   readonly topicBytes?: number
-  /** The histories of all stacks. At this size the oldest releases go early. */
+  /** The histories of all stacks. At this size the oldest releases are deleted early. */
   readonly releaseBytes?: number
 }
 
@@ -90,9 +90,9 @@ export interface QuotaUse {
   readonly used?: number
   /** The quota that the admin set, or else the default. Absent: no bound. */
   readonly limit?: number
-  /** The history that gives way when new work needs the capacity. Absent: nothing does. */
+  /** The history that is deleted when new work needs the capacity. Absent if nothing is. */
   readonly reclaims?: string
 }
 
-/** From this level on, history gives way at a quota, and volumes are counted from the specs. */
+/** From this feature level on, history is deleted to stay within a quota, and volumes are counted from the specs. */
 export const reclaimLevel = 6

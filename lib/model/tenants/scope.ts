@@ -32,7 +32,7 @@ export function ownerOf(name: string): Scoped {
   return namespace === undefined || namespaceId === undefined ? {} : { namespace, namespaceId }
 }
 
-/** A name or a message as the namespace's users know it. */
+/** Strips the scope prefixes from a name or a message, for display to the namespace's users. */
 export function withoutScopes(text: string): string {
   return text.replace(anyScope, '')
 }

@@ -11,7 +11,10 @@ const mebibyte = 1024 * 1024
 /** The values of one resource. Each may be unset. */
 type Amounts = readonly [reserve: number | undefined, limit: number | undefined]
 
-/** Apply counts with these numbers, so a change of one needs a new level. */
+/**
+ * The reservation and limit under a quota without defaults. Managers use these numbers when applying the log, so changing one
+ * needs a new feature level.
+ */
 const fallback = { cpuNanos: [1e8, 1e9], memoryBytes: [128 * mebibyte, 512 * mebibyte] } as const
 
 export function resourcesIn({ quota = {}, defaults = {} }: NamespaceSettings, { reserve, limit }: TaskResources): TaskResources {

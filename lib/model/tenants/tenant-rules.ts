@@ -1,4 +1,7 @@
-/** The rules of the column `tenant` that depend on a field's value. Each lists what is harmless, and closes the rest. Pure. */
+/**
+ * Namespace isolation rules for spec fields whose risk depends on their value. A rule returns `true` for a harmless value, and
+ * otherwise the group of settings that the cluster's admin must allow for the namespace.
+ */
 
 import { defaultImageDriver, runsOnHost } from '../nodes/driver-abilities.js'
 import { stackLabel } from '../stacks/stack-label.js'
@@ -28,7 +31,7 @@ export const tenantRules = {
   securityOptions: only(/^no-new-privileges(?:[:=](?:true|false))?$/, 'privileged'),
   /** The parameters of a container's own network and IPC namespaces. */
   sysctls: onlyKeys(/^(?:net(?:\.[-\w]+)+|fs\.mqueue\.\w+|kernel\.(?:msg\w+|sem|shm\w+|domainname))$/, 'privileged'),
-  /** These two would put the container's threads before those of its neighbours. */
+  /** `rtprio` and `nice` could give the container's threads priority over other containers. */
   ulimits: onlyKeys(/^(?!rtprio$|nice$)/, 'capabilities'),
   hosts: only(/^(?!.*:host-gateway$)/, 'host-network'),
   /** The node forwards the queries, so a loopback address would be the node's own. */

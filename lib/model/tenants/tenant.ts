@@ -1,4 +1,7 @@
-/** What the column `tenant` of a field says: whether a namespace other than `default` may set the field. Pure. */
+/**
+ * Finds the settings that a tenant (a namespace other than `default`) needs permission for. Each row of a field table has a
+ * `tenant` rule, which either permits the field or names the group of settings that the cluster's admin must allow.
+ */
 
 /** The groups of settings that the cluster's admin can open for a namespace. `all` also opens the settings that have no group. */
 export const settingGroups = [

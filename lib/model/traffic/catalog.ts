@@ -1,4 +1,7 @@
-/** What every node knows about the services that can be reached. The leader derives it from the committed tables. */
+/**
+ * The service catalog: the routes, ports and tasks of all services that accept connections. The leader derives it from the
+ * cluster state and sends it to every node, for service discovery and the proxy.
+ */
 
 import type { InNamespace } from '../tenants/namespace.js'
 import type { ResolvedRoute } from './http-route.js'
@@ -15,8 +18,8 @@ export interface CatalogService extends InNamespace {
   /** The containers' `hostname`, which their engine resolves only on their own node. `#` stands for the slot. */
   readonly hostname?: string
   /**
-   * How a namespace's service travels; `name` is then its id. Releases without namespaces would take the real name for a service
-   * of `default`. A `Catalog` spreads these fields over the entry.
+   * The real name of a service in a namespace. On the wire `name` holds its id, because releases without namespaces would mistake
+   * the real name for a service of `default`. The receiving `Catalog` merges these fields into the entry.
    */
   readonly tenant?: Pick<CatalogService, 'namespace' | 'name' | 'stack'>
   readonly networks: readonly NetworkRef[]
@@ -30,12 +33,12 @@ export interface CatalogService extends InNamespace {
   readonly isAlwaysProxied?: true
   /** On routed networks, the service's name resolves to the addresses of its tasks. */
   readonly isDnsrr?: true
-  /** Set if the service may sleep: how long a client waits for a task. */
+  /** Set if the service may scale to zero: how long a client waits for a task to start. */
   readonly wakeTimeoutMs?: number
   readonly isAsleep?: true
   /** The service's namespace has `blockMetadata`. Releases before 0.8.0 ignore it. */
   readonly blocksMetadata?: true
-  /** No task will come, so no client waits for one. */
+  /** The service is stopped, so clients do not wait for a task. */
   readonly isStopped?: true
   /** Set while a canary holds the service's rollout back. */
   readonly canary?: {
@@ -50,7 +53,10 @@ export interface CatalogService extends InNamespace {
   readonly certificates?: readonly { readonly pem: string; readonly hosts: readonly string[] }[]
   /** The text of each secret that `basicAuth` names. Nodes keep it in memory only. */
   readonly users?: readonly { readonly secret: string; readonly text: string }[]
-  /** How routes with guards travel; see `control/dispatcher/guarded-routes`. A `Catalog` spreads this field over the entry. */
+  /**
+   * The wire form of routes with access rules; see `control/dispatcher/guarded-routes`. The receiving `Catalog` merges this field
+   * into the entry.
+   */
   readonly guarded?: Pick<CatalogService, 'routes'>
   /** The entry is meant only for nodes of earlier releases. A `Catalog` drops it. */
   readonly isStandIn?: true
@@ -85,7 +91,7 @@ export interface CatalogTask {
   /** Service id. */
   readonly service: string
   readonly node: string
-  /** The host:port of the node's peer; '' if the peer only dials out. */
+  /** The host:port of the node's peer; '' if the peer only makes outgoing connections. */
   readonly address: string
   /** Only a `ready` task gets new connections. A task that runs and must get none is `starting`, which all releases understand. */
   readonly state: 'starting' | 'ready' | 'draining'
@@ -99,7 +105,10 @@ export interface CatalogTask {
   readonly canary?: 'current' | 'abandoned'
   /** The task is a canary whose share is 0. */
   readonly isWithheld?: boolean
-  /** The task is a container whose peer is away. It travels as `draining`, and is ready for a proxy that still has a tunnel there. */
+  /**
+   * The task is a container whose node's peer is absent. It is sent as `draining`, but counts as ready for a proxy that still has
+   * a tunnel to that node.
+   */
   readonly isAway?: boolean
   /** `Endpoint.ports`, once the leader has received them by gossip. Proxies do not need them. */
   readonly ports?: readonly number[]

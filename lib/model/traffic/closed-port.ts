@@ -1,4 +1,4 @@
-/** A port for visitors on which a node does not listen. Nodes report these with their load. */
+/** An HTTP, HTTPS or published port on which a node is not listening. Nodes gossip these with their load metrics. */
 export interface ClosedPort {
   /** `http`, `https`, a `publishedName`, or `everyPort`. */
   readonly name: string

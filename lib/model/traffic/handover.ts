@@ -1,4 +1,8 @@
-/** Moves published ports and routes from one service to another. The store gives each to only one service. Pure. */
+/**
+ * Helpers for a deploy that moves published ports and routes from one service to another. They compute each service's "claims"
+ * (the routes, ports and volumes that it uses), detect conflicts, and build the temporary specs for the handover. A "guard" is an
+ * access rule on a route.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError } from '../../base/errors.js'
 import { copyPathOf } from '../data/files.js'
@@ -71,7 +75,7 @@ export function withoutClaimed(spec: ServiceSpec, others: readonly ServiceClaims
   }
 }
 
-/** A canary's `percent` is a share of a route's requests, so it goes with the last route. */
+/** Replaces the spec's routes. If none remain, a canary's `percent` is removed too, because it needs a route. */
 export function withOnlyRoutes({ routes: _routes, ...spec }: ServiceSpec, routes: readonly Route[]): ServiceSpec {
   if (routes.length > 0) return { ...spec, routes }
   if (spec.update?.canary === undefined) return spec
@@ -94,7 +98,10 @@ export function withRoutes(spec: ServiceSpec, routes: readonly Route[]): Service
   }
 }
 
-/** Until the successor has the route, a wider route of the old or the next spec would serve its path without the guard. */
+/**
+ * True if giving up a route with access rules would expose its path. Until the successor has the route, a broader route of the
+ * old or next spec would serve the path without those rules.
+ */
 export function givesGuard(spec: ServiceSpec, next: ServiceSpec, others: readonly ServiceClaims[]): boolean {
   return [withoutClaimed(spec, others), next].some(({ routes }) => exposesGuardedRoute(routesWanted(spec, others), routes))
 }

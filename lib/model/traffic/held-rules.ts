@@ -1,4 +1,7 @@
-/** Combines the access rules of routes whose requests go to the same tasks for a while. Pure. */
+/**
+ * Combines the access rules of routes whose requests reach the same tasks for a time. While tasks of an earlier version still
+ * serve, that version's rules are "held", so that its protected pages stay protected.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { hostPatterns, type ResolvedRoute, RouteIndex, routeKey } from './http-route.js'
 import { guardsOf } from './route-guards.js'
@@ -20,7 +23,7 @@ export function withHeldRules(routes: readonly ResolvedRoute[], earlier: readonl
     const [now, was] = [present.find(host, path), before.find(host, path)]
     if (now === undefined || was === undefined || !isGuarded(was)) continue
     const isSameLocation = now.host === host && now.path === path
-    // A wider route's login is no edit of this path's login, and may admit more users.
+    // Authentication on a broader route does not replace that of this path, because it may admit more users.
     const rules = isSameLocation ? { ...rulesOf(was), ...rulesOf(now) } : { ...rulesOf(now), ...rulesOf(was) }
     if (isDeepStrictEqual(rules, rulesOf(now))) continue
     const { tls: _tls, ...settings } = isSameLocation ? now : was
@@ -40,7 +43,10 @@ export function withHeldRules(routes: readonly ResolvedRoute[], earlier: readonl
   return [...result.values()]
 }
 
-/** A route that is new may be another name for a protected route that is gone, and leads to the same pages of the old tasks. */
+/**
+ * Copies removed routes to the host and path of each new route. A new route may be a renamed protected route, and then leads to
+ * the same pages of the old tasks.
+ */
 function renamed(routes: readonly ResolvedRoute[], earlier: readonly ResolvedRoute[]): readonly ResolvedRoute[] {
   const [present, before] = [new RouteIndex(routes), new RouteIndex(earlier)]
   const gone = earlier.filter(({ host, path }) => present.find(host, path) === undefined)

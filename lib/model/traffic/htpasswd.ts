@@ -1,6 +1,9 @@
 /** Reads the users of basic auth: lines of `user:hash`, as `htpasswd` writes them. Pure. */
 
-/** Each step doubles the time of a check, and all routes of a node share one thread for them. 14 takes about a second. */
+/**
+ * Each cost increment doubles the time of a password check, and all routes of a node share one thread for those checks. 14 takes
+ * about a second.
+ */
 const bcryptCostMax = 14
 const bcryptForm = /^\$2[aby]\$(\d\d)\$[./A-Za-z\d]{53}$/
 const otherForms = /^(?:\$(?:apr1|1)\$[!-#%-~]{1,8}\$[./A-Za-z\d]{22}|\{SHA\}[+/A-Za-z\d]{27}=)$/

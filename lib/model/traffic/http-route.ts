@@ -74,7 +74,7 @@ export interface AcmeOptions {
   readonly dnsWaitMs?: number | undefined
 }
 
-/** An authority proves such a host only by dns-01. */
+/** An ACME certificate for a wildcard host needs the dns-01 challenge. */
 export function isWildcard(host: string | undefined): boolean {
   return host?.startsWith('*.') === true
 }
@@ -140,7 +140,7 @@ export class RouteIndex<Entry extends Indexed> {
   }
 }
 
-/** The one spelling of all equivalent paths: unreserved characters are plain, and other escapes upper case (RFC 9110 §4.2.3). */
+/** Normalises a path: unreserved characters are unescaped, and other escapes are upper case (RFC 9110 §4.2.3). */
 function normalPath(path: string): string {
   return path.replace(/%[0-9a-f]{2}|[\u0080-\u00ff]/gi, (found) => {
     const code = found.length === 1 ? found.charCodeAt(0) : Number.parseInt(found.slice(1), 16)
@@ -173,7 +173,7 @@ export function acmeSecretName(subject: string): string {
   return `acme-${subject.replace(/[^a-z0-9]+/g, '-').slice(0, 40)}-${digest}`
 }
 
-/** The host and path in one spelling, such as `example.com/api`. No two routes of a cluster have the same key. */
+/** The normalised host and path, such as `example.com/api`. No two routes of a cluster have the same key. */
 export function routeKey({ host = '*', path = '/' }: Pick<Route, 'host' | 'path'>): string {
   return host.toLowerCase() + path.replace(/(?<=.)\/$/, '')
 }

@@ -37,7 +37,7 @@ const engineSchema = object({
   driverOptions: optional(textMap(/^[-\w.]{1,128}$/, 'an option name', /^[^\0]{0,256}$/, 'text of at most 256 characters')),
   existing: optional(text(/^\w[-\w.]{0,127}$/, 'the name of a network of the engine')),
 })
-/** The settings travel with every assignment, so they must stay small. */
+/** The settings are sent with every task assignment, so they must stay small. */
 const driverOptionsMax = 16
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */

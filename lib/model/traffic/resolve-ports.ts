@@ -50,7 +50,7 @@ export function resolvePorts(resolved: ResolvedServiceSpec, input: ServiceSpec['
 function withDefaults(port: Port, task: ResolvedServiceSpec['task']): ResolvedPort {
   const { target, published = target === undefined ? undefined : 0 } = port
   const { protocol = fields.protocol.default, mode = fields.mode.default } = port
-  // A process that listens on the published port itself leaves no room there for the peer.
+  // If the task itself listens on the published port of its node, the proxy cannot, so the port uses host mode.
   const isOwn = target !== undefined && target === published && !hasOwnAddress(task)
   return { ...port, ...(published !== undefined && { published }), protocol, mode: isOwn ? 'host' : mode }
 }

@@ -1,4 +1,8 @@
-/** Finds the guards that a change of a service's routes takes off or alters. Pure. */
+/**
+ * Detects when a deploy or a rollback would remove or change a route's guards, in order to warn or to preserve them. A guard is
+ * an access rule: `allow`, `deny`, `basicAuth`, `forwardAuth`, `rateLimit` or `guardPrefix`. A "wider" route has a shorter path
+ * or a wildcard host, and gets the requests if the specific route is missing.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceSpec } from '../spec/service.js'
 import { type Route, RouteIndex, routeKey, shortRoute } from './http-route.js'
@@ -14,7 +18,7 @@ interface GuardChange {
   readonly guards: readonly Guard[]
 }
 
-/** Names the options, and never their values. */
+/** Warnings about the guards that `now` removes or changes. They name the options, but never their values. */
 export function guardWarnings(was: ServiceSpec | undefined, now: ServiceSpec): readonly string[] {
   const changed = guardChanges(was?.routes, now.routes).flatMap(({ key, after, guards }) =>
     guards.map((guard) =>
@@ -49,7 +53,10 @@ function firstSecretOf({ basicAuth }: Route): string | undefined {
   return basicAuth?.secret.replace(/(?:-\d+)+$/, '')
 }
 
-/** Gives `restored` the guards of `present`, wherever it serves the same requests. @param source The restored version as it was. */
+/**
+ * For a rollback: copies the guards of the `present` routes to `restored`, wherever it serves the same requests.
+ * @param source The original spec of the restored version.
+ */
 export function keepingGuards(present: readonly Route[] | undefined, restored: ServiceSpec, source: ServiceSpec): ServiceSpec {
   const [routes, original] = [byKey(restored), byKey(source)]
   // Routes that exist come first, because a new route copies the wider one that would have taken its requests.
@@ -60,7 +67,7 @@ export function keepingGuards(present: readonly Route[] | undefined, restored: S
     const added = guards.filter((guard) => !isDeepStrictEqual(before[guard], wider?.[guard]))
     if (added.length === 0) continue
     routes.set(key, {
-      // A password that stays must not travel in the clear.
+      // Keep TLS too, so that a preserved password is not sent in clear text.
       ...(before.tls && { tls: before.tls }),
       ...(routes.get(key) ?? narrowed(routes.get(routeKey(after)) ?? after, before)),
       ...Object.fromEntries(added.map((guard) => [guard, before[guard]])),
@@ -76,7 +83,10 @@ export function keepingGuards(present: readonly Route[] | undefined, restored: S
   return routes.size === 0 ? restored : { ...restored, routes: [...routes.values()] }
 }
 
-/** A route that returns with a version gets the guards that a wider route has gained apart from any version. */
+/**
+ * For a rollback: a route that it brings back inherits the guards that were since added to a wider route without a new spec
+ * version.
+ */
 export function guardingReturned(present: ServiceSpec, restored: ServiceSpec, source: ServiceSpec): ServiceSpec {
   const existing = byKey(present)
   return keepingGuards(
@@ -92,8 +102,9 @@ export function exposesGuardedRoute(gone: readonly Route[], remaining: readonly 
 }
 
 /**
- * Stands in for a guarded route that another service has. Routes guard the other spellings of their path only within their own
- * service, and `/admin;web` is one of those spellings. So the service's open `/` does not serve `/ADMIN`.
+ * Builds a placeholder, such as `/admin;web`, for a guarded route that another service still owns. A route's guards also cover
+ * variants of its path, but only within its own service. The placeholder is such a variant, so it stops this service's open `/`
+ * from serving `/ADMIN`.
  */
 export function guardingSpellings<Kind extends Route>(route: Kind, service: string): Kind {
   return { ...route, path: `${route.path?.replace(/\/$/, '') || '/'};${service}` }

@@ -1,4 +1,7 @@
-/** The rows of `spec-fields` for the options of a route. None replaces a task. */
+/**
+ * The schema and metadata of each route option, as part of the `spec-fields` table. `level` is the feature level that the option
+ * needs. `change: 'keep'` means that changing it replaces no task, and `tenant: true` that any namespace may set it.
+ */
 
 import { payloadNameSchema } from '../data/payload.js'
 import type { SpecFieldTable } from '../spec/spec-field.js'

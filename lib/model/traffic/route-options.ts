@@ -117,7 +117,7 @@ export interface Compression {
   readonly exceptTypes?: readonly string[]
 }
 
-/** How long the proxy waits for a task's response, and during silence. */
+/** How long the proxy waits for a task's response, and on an idle request. */
 export interface RouteTimeouts {
   /** From the end of the request to the head of the response. The client then gets status 504. Default: only `idleMs` applies. */
   readonly responseMs?: number

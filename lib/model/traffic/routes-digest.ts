@@ -1,10 +1,13 @@
 import { createHash } from 'node:crypto'
 import type { CatalogService } from './catalog.js'
 
-/** The leader asks every node about the same entries. */
+/** Cached, because the leader compares the same catalog entries with every node. */
 const digests = new WeakMap<CatalogService, string>()
 
-/** Equal on the leader and in a proxy if both have the same routes of the service. Certificates are no part of it. */
+/**
+ * A digest of a service's routes, ports and basic auth users, by which the leader checks that a proxy is up to date. Certificates
+ * are not included.
+ */
 export function routesDigest(service: CatalogService | undefined): string {
   if (service === undefined) return ''
   const digest = digests.get(service) ?? digestOf([(service.guarded ?? service).routes, service.ports, service.users])

@@ -1,8 +1,11 @@
-/** Where the routes and ports that a service serves differ from those that its spec declares. The records need level 7. */
+/**
+ * While a route or port moves between services, what a service actually serves differs from what its spec declares. These records
+ * hold the differences. They need feature level 7.
+ */
 import type { ResolvedRoute } from './http-route.js'
 import type { ResolvedPort } from './port.js'
 
-/** An address is a route's `routeKey`, or a port's `formatClaim`. Empty lists are left out. */
+/** An address is a route's host and path (`example.com/api`), or a published port (`8080/tcp`). Empty lists are left out. */
 export interface ServedOverrides {
   /** Declared addresses whose requests still go to another service. */
   readonly waiting?: readonly AwaitedAddress[]

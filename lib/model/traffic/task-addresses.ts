@@ -1,5 +1,5 @@
 /**
- * The tasks that have an address on one node at a time. Each address is a line in the host's firewall, and all lines are written
- * again when a task gets or loses its address.
+ * The maximum number of tasks that have an address on one node at a time. Each address is a rule in the host's firewall, and all
+ * rules are rewritten when a task gains or loses its address.
  */
 export const taskAddressesMax = 4_096

@@ -12,7 +12,7 @@ export interface UntrustedProxy {
 /** Keeps a node's gossip row small. Trusting one balancer usually fixes all services. */
 export const untrustedProxiesMax = 8
 
-/** Anybody on the internet can send forwarded headers, and must not be able to raise a problem. */
+/** Only private addresses count. Anybody on the internet can send forwarded headers, and must not be able to trigger an alert. */
 const isPrivate = addressMatcher([
   '10.0.0.0/8',
   '172.16.0.0/12',
@@ -23,7 +23,10 @@ const isPrivate = addressMatcher([
   '::1',
 ])
 
-/** Whether the route takes all clients behind that address for one. An `allow` that names exactly this address means to. */
+/**
+ * True if the route would treat all clients behind this proxy address as one client. An `allow` entry for exactly this address is
+ * taken as deliberate.
+ */
 export function treatsProxyAsClient({ allow, deny, rateLimit }: RouteOptions, address: string): boolean {
   const isNamed = allow?.some((range) => range.replace(address.includes(':') ? /\/128$/ : /\/32$/, '') === address)
   return ((deny ?? rateLimit) !== undefined || isNamed === false) && isPrivate(address)

@@ -1,4 +1,4 @@
-/** Reads the URL of `why`, and resolves its host on the caller's machine. */
+/** Parses the URL that is given to `skein why`, the command that diagnoses a request's path to a service. */
 import { SkeinError } from '../../base/errors.js'
 import { plainHost } from './http-route.js'
 

@@ -44,7 +44,8 @@ function rejectUnproxied(autoscale: Autoscale, { ports = [], task }: ResolvedSer
   const { min, requestsPerSecond } = autoscale
   const [path, got] = min === 0 ? ['autoscale.min', min] : ['autoscale.requestsPerSecond', requestsPerSecond]
   const lack = min === 0 ? 'is 0, and nothing could wake the service' : 'counts the requests that pass the proxy'
-  // A container is called by name on any port. With only other targets, it most likely fetches its work, and would never be woken.
+  // Other containers can call a container by name without a declared port. But one that scales only on other targets probably
+  // polls for its work, and would never be woken.
   const hasName = hasOwnAddress(task) && task.container?.networkMode !== 'none'
   const isCalled = hasName && (requestsPerSecond !== undefined || !hasTarget(autoscale))
   if (ports.length === 0 && !isCalled) {
@@ -74,7 +75,7 @@ function rejectSharedData(resolved: ResolvedServiceSpec): void {
 }
 
 function rejectUnreadable({ port }: AutoscaleMetric, { ports = [], task }: ResolvedServiceSpec): void {
-  // Nodes learn of a gauge through the catalog, which has only the services that can be reached.
+  // Nodes learn of a gauge through the service catalog, which lists only services that accept connections.
   if (typeof port === 'number' && isReachable(task)) return
   if (typeof port === 'number')
     throw invalidSpecError('autoscale.metric.port', 'a process is read only on its ports; declare this one in ports', port)

@@ -1,4 +1,4 @@
-/** Validates `backupModes`. */
+/** Validates a spec's `backupModes`, which say how off-site backups read each mount. */
 
 import { posix } from 'node:path'
 import { type MountBackup, mountBackupAt } from '../../data/backup-mode.js'

@@ -1,4 +1,4 @@
-/** Validates `backup`. */
+/** Validates a spec's `backup`, the schedule of its volume snapshots. */
 import { cronFault, defaultTimezone, timezoneFault } from '../../apps/cron.js'
 import { dataOf } from '../../data/volume.js'
 import { invalidSpecError } from '../../validate.js'

@@ -1,4 +1,4 @@
-/** Validates the files that travel with a task, and the directory in which it starts. */
+/** Validates a task's uploaded files (`files`, and mounts of type `files`) and its working directory. */
 
 import { isDigest, unsentPathOf } from '../../data/files.js'
 import { isContainer } from '../../nodes/driver-abilities.js'
@@ -26,7 +26,10 @@ export function checkFiles(task: TaskTemplate): void {
   }
 }
 
-/** The managers cannot read the caller's disk. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+/**
+ * Rejects files that the client has not uploaded, because the managers cannot read the caller's disk.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
+ */
 export function rejectUnsent(task: TaskTemplate): void {
   const path = unsentPathOf(task)
   if (path !== undefined)

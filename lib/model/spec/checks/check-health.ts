@@ -10,7 +10,7 @@ import type { ServiceSpec } from '../service.js'
 const probeKinds = ['command', 'http', 'tcp', 'disabled'] as const
 
 /**
- * Rejects a check that no node could carry out. Defaults stay open, because the image's own check may supply them.
+ * Rejects a check that no node could carry out. Defaults are not filled in here, because the image's own check may supply them.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
 export function checkHealth(spec: ServiceSpec, ports: readonly Port[]): void {

@@ -37,7 +37,7 @@ export function checkMounts(task: TaskTemplate): void {
   }
 }
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if a volume's name leaves no room for its namespace's scope */
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if a volume's name would be too long with its namespace prefix */
 export function checkScopedMounts({ namespace, mounts = [] }: Scoped & Pick<TaskTemplate, 'mounts'>): void {
   const isLong = (mount: Mount): boolean => mount.type === 'volume' && (mount.source?.length ?? 0) > scopedNameCharsMax
   const index = namespace === undefined ? -1 : mounts.findIndex(isLong)

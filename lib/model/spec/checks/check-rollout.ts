@@ -1,4 +1,4 @@
-/** Checks the policies of rollouts against the rest of a spec. */
+/** Validates a spec's `update`, `rollback` and `availability` (its disruption budget) against the rest of the spec. */
 
 import { canaryCountOf } from '../../tasks/canary.js'
 import { hasRollouts } from '../../tasks/rollout-policy.js'
