@@ -1,4 +1,7 @@
-/** Calls the app's machine, transport and listeners for `Raft`. It has no logger, so mistakes become process warnings. */
+/**
+ * Wraps the state machine, transport and listeners that an app passes to the public `Raft` class. It validates their results, and
+ * records the exception that stops the member. `Raft` has no logger, so mistakes in the app's code become process warnings.
+ */
 import { types } from 'node:util'
 import { deferred } from '../base/async/deferred.js'
 import type { Clock } from '../base/clock.js'
@@ -57,7 +60,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
   }
 
   snapshot(): SnapshotChunks | Promise<SnapshotChunks> {
-    // A new snapshot would replace the only one that has the state.
+    // The app's `restore` did not read the last snapshot. A new snapshot would replace the only one that has the state.
     if (this.#isStateMissing) throw this.#rejection('restore', unreadSnapshot)
     return captureSnapshot(this.#machine)
   }

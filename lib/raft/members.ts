@@ -1,4 +1,7 @@
-/** Turns an operator's membership request into a single configuration change, or refuses it. Pure. */
+/**
+ * Runs on the Raft leader. Turns a request to add, promote, demote or remove a member into a single configuration change, or
+ * refuses it if the group could lose its quorum. Pure.
+ */
 import { type ConfChangeReason, SkeinError } from '../base/errors.js'
 import type { ConfChangeSingle, ConfState, ProgressStatus, RaftId } from './core/index.js'
 

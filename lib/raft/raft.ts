@@ -79,7 +79,7 @@ export class Raft<C, R> implements AsyncDisposable {
   readonly #runner: RaftRunner
   readonly #app: AppCode<C, R>
   readonly #clock: Clock
-  /** The election timeout. A peer that is silent for this long counts as unreachable. */
+  /** The election timeout. A peer that is unresponsive for this long counts as unreachable. */
   readonly #electionMs: number
   readonly #autopilot: Autopilot | undefined
   #members: ReadonlySet<RaftId>

@@ -30,7 +30,7 @@ export interface StateMachine<C, R, Snapshot extends AnySnapshot = SnapshotChunk
 /** The app's machine together with its codec. */
 export interface CommandMachine<R> {
   apply(command: Uint8Array, at: EntryPosition): R
-  /** See `capture`. */
+  /** See `captureSnapshot`. */
   snapshot(): SnapshotChunks | Promise<SnapshotChunks>
   restore(chunks: AsyncGenerator<Uint8Array>): Promise<void>
 }
@@ -104,7 +104,7 @@ export class TypedMachine<R> implements RunnerStateMachine<AnySnapshot> {
   }
 }
 
-/** What a snapshot holds beside the machine's own state. */
+/** What a snapshot contains in addition to the machine's own state. */
 interface Memory {
   readonly results: (readonly [string, Uint8Array])[]
   readonly removed: RaftId[]
@@ -133,7 +133,7 @@ function* inChunks(results: readonly (readonly [string, Uint8Array])[]): Generat
   if (from < results.length) yield results.slice(from)
 }
 
-/** The machine's own chunks; the rest, which comes before them, goes into `memory`. */
+/** Yields the machine's own chunks. The results and removed ids, which precede them, are collected in the second argument. */
 async function* withoutMemory(chunks: AsyncIterable<Uint8Array>, { results, removed }: Memory): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) {
     const body = chunk.subarray(1)

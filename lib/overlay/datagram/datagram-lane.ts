@@ -9,7 +9,7 @@ export interface DatagramPacket {
   readonly from: string
   /** Node id. */
   readonly sender: string
-  /** The start number of the sender's process. */
+  /** A number that increases each time the sender's process starts. */
   readonly epoch: number
   readonly payload: Uint8Array
 }
@@ -19,7 +19,7 @@ export interface LaneCounters {
   readonly sentBytes: number
   readonly received: number
   readonly receivedBytes: number
-  /** Not sent because no key is known yet. */
+  /** Packets not sent because there was no usable encryption key. */
   readonly unsealed: number
   /** Sends that the local operating system refused. */
   readonly localFaults: number
@@ -30,8 +30,8 @@ export interface LaneCounters {
 export type DatagramLaneOptions = PacketCipherOptions
 
 /**
- * Encrypted datagrams between the nodes of one cluster. Packets may be lost or reordered, but outsiders cannot forge or replay
- * them. Callers must find out for themselves whether datagrams reach a peer.
+ * Sends and receives encrypted UDP datagrams between the nodes of one cluster. Packets may be lost or reordered, but outsiders
+ * cannot forge or replay them. Callers must find out for themselves whether datagrams reach a peer.
  */
 export class DatagramLane implements AsyncDisposable {
   readonly #socket: DatagramSocket
@@ -44,7 +44,7 @@ export class DatagramLane implements AsyncDisposable {
   #unsealed = 0
   #listener: ((packet: DatagramPacket) => void) | undefined
 
-  /** Takes the socket over. */
+  /** Takes ownership of the socket. */
   constructor(socket: DatagramSocket, options: DatagramLaneOptions) {
     this.#socket = socket
     this.#sealing = new PacketCipher(options)
@@ -61,7 +61,7 @@ export class DatagramLane implements AsyncDisposable {
     return payloadMaxBytes
   }
 
-  /** Id of the key that seals outgoing packets, or undefined while no key is known. */
+  /** Id of the key that encrypts outgoing packets, or undefined while no key is known. */
   get keyId(): number | undefined {
     return this.#sealing.keyId
   }
@@ -78,7 +78,7 @@ export class DatagramLane implements AsyncDisposable {
     }
   }
 
-  /** Never throws or blocks. Returns false if the packet could not be sealed or the address is unreachable from here. */
+  /** Never throws or blocks. Returns false if the packet could not be encrypted or the address is unreachable from here. */
   send(address: string, payload: Uint8Array): boolean {
     const packet = this.#sealing.seal(payload)
     if (packet === undefined) {

@@ -4,7 +4,7 @@
  */
 export type DatagramReader = (from: string, bytes: Uint8Array) => boolean
 
-/** The socket that the datagram lane uses. Implemented over UDP and in memory. */
+/** An unencrypted datagram socket, to which `DatagramLane` adds encryption. Implemented over UDP and in memory. */
 export interface DatagramSocket {
   /** The actual `host:port`. */
   readonly address: string

@@ -29,7 +29,9 @@ export class HostAddresses {
   readonly #nowMs: () => number
   readonly #entries = new Map<string, Entry>()
   #underWay = 0
-  /** Recent source addresses in two generations: since `#heardSinceMs`, and in the period of at least `knownMs` before. */
+  /**
+   * Recent source addresses in two generations: since `#generationStartMs`, and in the period of at least `positiveTtlMs` before.
+   */
   #heard: [now: Set<string>, before: Set<string>] = [new Set(), new Set()]
   #heardSinceMs = 0
 

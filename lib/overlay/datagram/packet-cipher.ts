@@ -16,13 +16,16 @@ import { ReplayWindow } from './replay-window.js'
 export const packetMaxBytes = 1200
 const headerBytes = 24
 const tagBytes = 16
-/** What a packet costs besides its payload. */
+/** The encryption overhead of a packet: its header and authentication tag. */
 export const sealBytes = headerBytes + tagBytes
 export const payloadMaxBytes = packetMaxBytes - sealBytes
 
 const packetVersion = 1
 const counterMax = 2 ** 48 - 1
-/** Packets one key may seal. @see NIST SP 800-38D §8.3 */
+/**
+ * The maximum number of packets that one key may encrypt.
+ * @see NIST SP 800-38D §8.3
+ */
 const sealsPerKeyMax = 2 ** 32
 
 /** Why a packet that arrived was dropped. */
@@ -47,11 +50,14 @@ export interface PacketCipherOptions {
   readonly node: string
   /** Cluster id. */
   readonly cluster: string
-  /** Number of this start of the process, 0..2^48-1: higher each time, or a nonce would be used twice. */
+  /** 0..2^48-1. Must be higher at each start of the process, or a nonce would be used twice. */
   readonly epoch: number
-  /** Returns the current keyring. While it returns undefined, no packet can be sealed or opened. */
+  /** Returns the current keyring. While it returns undefined, no packet can be encrypted or decrypted. */
   readonly keyring: () => Keyring | undefined
-  /** Senders remembered. Beyond this limit the longest-silent sender is evicted with its replay window. Default 16,384. */
+  /**
+   * The number of senders to remember. Beyond it, the least recently active sender is evicted with its replay window. Default
+   * 16,384.
+   */
   readonly sendersMax?: number
 }
 
@@ -71,7 +77,7 @@ interface SenderKey {
   window: ReplayWindow
 }
 
-/** Seals outgoing packets, opens incoming packets and rejects replays. */
+/** Encrypts (`seal`) outgoing packets, decrypts (`open`) incoming packets and rejects replays. */
 export class PacketCipher {
   readonly #label: Buffer
   readonly #clusterTag: number
@@ -111,7 +117,10 @@ export class PacketCipher {
     return this.#keyring()?.primary.id
   }
 
-  /** Returns undefined if no key is known or the key is exhausted. The caller then uses links until the next key arrives. */
+  /**
+   * Returns undefined if no key is known or the key is exhausted. The caller then uses its TCP connections until the next key
+   * arrives.
+   */
   seal(payload: Uint8Array): Uint8Array | undefined {
     assert(payload.length <= payloadMaxBytes, 'the sender keeps to payloadMaxBytes')
     const ring = this.#keyring()
@@ -220,7 +229,7 @@ export class PacketCipher {
   }
 }
 
-/** Stores a sender's key and drops the keys that left the ring. Those keys open no packets, so they need no replay state. */
+/** Stores a sender's key and drops those that have left the keyring. They decrypt no more packets, so they need no replay state. */
 function keep(sender: Sender, secret: Uint8Array, key: SenderKey, ring: Keyring): void {
   const live = [ring.previous, ring.primary, ring.next].map((each) => each?.secret)
   for (const old of sender.keys.keys()) if (!live.includes(old)) sender.keys.delete(old)

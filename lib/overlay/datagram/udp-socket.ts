@@ -11,16 +11,16 @@ import { HostAddresses } from './host-addresses.js'
 
 /** Kernel buffer for packets that arrive while the event loop is busy. Holds about 2,000 packets. */
 const receiveBufferBytes = 1024 * 1024
-/** Further addresses are parsed for each packet. */
+/** The size limit of the cache of parsed addresses. Further addresses are parsed again for each packet. */
 const literalsMax = 256
 
 /** Families of IP that a socket reaches; 0: both. */
 type Family = 0 | 4 | 6
 
-/** An IPv4 address as sockets for IPv6 write it. */
+/** Matches an IPv4-mapped IPv6 address. */
 const mapped = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i
 
-/** A UDP port. */
+/** A `DatagramSocket` on `node:dgram`. It handles IPv4 and IPv6, and resolves host names without blocking. */
 export class UdpSocket implements DatagramSocket {
   readonly address: string
   localFaults = 0
@@ -29,7 +29,7 @@ export class UdpSocket implements DatagramSocket {
   readonly #hosts: HostAddresses
   /** True for an IPv6 socket, including a dual-stack socket. */
   readonly #isSix: boolean
-  /** The targets of addresses that name no host and no zone, and so never change. */
+  /** Caches parsed addresses that are IP literals without an IPv6 zone, and so never change. */
   readonly #literals = new Map<string, HostPort>()
   #closed: Promise<void> | undefined
 

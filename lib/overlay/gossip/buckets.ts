@@ -1,4 +1,8 @@
-/** Hashes of digests. Equal hashes mean equal versions of all owners covered, except with probability 2^-64. Pure. */
+/**
+ * Hashes that let two nodes compare their gossip state cheaply. Each owner (a node that publishes rows) is hashed with its
+ * version, and the hashes are XORed into one fingerprint or into 256 buckets. Equal hashes mean equal versions of all owners
+ * covered, except with probability 2^-64.
+ */
 import { hashText, mixBits } from '../../base/hash.js'
 
 export const bucketCount = 256

@@ -30,6 +30,10 @@ export interface ComparisonDeps {
 
 type Digest = Extract<GossipMessage, { readonly type: 'digest' }>
 
+/**
+ * Runs the exchange for one scope, which is a separately replicated set of rows. Each row has one owner, the node that writes it.
+ * A `holder` stores and relays all rows, a `reader` stores all but sends only its own, and an `author` stores only its own.
+ */
 export class DigestComparison {
   readonly #deps: ComparisonDeps
 
@@ -37,7 +41,7 @@ export class DigestComparison {
     this.#deps = deps
   }
 
-  /** How a comparison with this node begins. */
+  /** The first message of a comparison with the node `to`. */
   opening(to: string): GossipMessage {
     const { scope, ownerTable, rights } = this.#deps
     if (rights.part === 'author') return this.#digest(to, { of: 'listed' }, 'wants-answer')

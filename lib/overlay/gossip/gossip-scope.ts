@@ -1,6 +1,10 @@
 /**
- * The gossip core for one scope: local writes, pushes of updates, and the schedule of comparisons. Pure: time and randomness are
- * parameters.
+ * The gossip protocol for one scope, which is a separately replicated set of rows. Each row has one owner, the node that writes
+ * it. Updates are pushed promptly, and periodic comparisons (anti-entropy) repair lost pushes. There is no I/O here: time and
+ * randomness are parameters.
+ *
+ * A holder stores and relays all rows, a reader stores all but sends only its own, and an author stores only its own. A node's
+ * partners are the holders that it gossips with. A higher epoch of an owner replaces all its earlier rows.
  */
 import { assert } from '../../base/assert.js'
 import { pick, type Random, shuffle } from '../../base/random.js'
@@ -40,7 +44,7 @@ export const defaultSpaceTiming: GossipTiming = {
 
 export interface GossipScopeOptions extends GossipPermissionsOptions {
   readonly scope: string
-  /** Number of this start of the process: higher each time. */
+  /** Must be higher at each start of the process. */
   readonly epoch: number
   readonly random: Random
   readonly timing?: Partial<GossipTiming>
@@ -139,7 +143,7 @@ export class GossipScope {
   #hurriesFromMs = Number.NEGATIVE_INFINITY
   /** Rows received while catching up were not relayed, so the readers need a comparison afterwards. */
   #owesReaders = false
-  /** Readers waiting for a comparison. Each flush takes `owedAtOnce` of them. */
+  /** Readers waiting for a comparison. Each flush takes `readersPerFlush` of them. */
   #owed: string[] = []
 
   constructor(options: GossipScopeOptions) {
@@ -455,7 +459,7 @@ export class GossipScope {
     return this.#isBehind && nowMs >= this.#hurriesFromMs
   }
 
-  /** Charges an early comparison to the `hurriesMax` allowance. */
+  /** Counts an early comparison against the `earlyComparisonsMax` allowance. */
   #hurry(nowMs: number): void {
     const periodMs = this.#timing.syncMs * this.#crowd * backoffMax
     this.#hurriesFromMs = Math.max(this.#hurriesFromMs, nowMs - hurriesMax * periodMs) + periodMs
@@ -530,6 +534,7 @@ export class GossipScope {
     this.outlive(epoch + 1)
   }
 
+  /** Queues the owner's rows after version `before` for the next push. */
   #heat({ owner, summary: { epoch, max } }: Keyspace, before: number): void {
     if (max <= before) return
     // An existing entry already covers the owner's latest version.

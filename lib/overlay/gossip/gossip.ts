@@ -1,3 +1,8 @@
+/**
+ * Replicates small tables between peers by gossip, without the leader. A scope is a separately replicated set of tables, and each
+ * row has one owner, the node that writes it. Holders store and relay all rows, and readers receive them from holders. Periodic
+ * comparisons (anti-entropy) repair lost messages.
+ */
 import { assert } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
@@ -13,9 +18,9 @@ export interface GossipOptions {
   /** Own node id. */
   readonly self: string
   /**
-   * The start number of this process. It should rise by more than the epochs that one run is likely to use. A run uses an epoch
-   * when it rejoins a scope or learns of a later epoch of itself. If the step was too small, peers report the later epoch and
-   * this process moves above it.
+   * The initial epoch of this process. Rows of a higher epoch replace those of a lower one. Between starts it should rise by more
+   * than the epochs that one process is likely to use: one each time it rejoins a scope or learns of a later epoch of itself. If
+   * the step was too small, peers report the later epoch and this process moves above it.
    */
   readonly epoch: number
   readonly clock: Clock
@@ -37,7 +42,7 @@ export interface GossipCounters {
   readonly unsent: number
   /** Messages that did not decode. */
   readonly malformed: number
-  /** Messages of scopes this process does not hold. */
+  /** Messages for scopes that this process has not joined. */
   readonly strange: number
   /** Messages dropped because their sender exceeded its request budget. */
   readonly overasked: number
@@ -47,7 +52,7 @@ export interface GossipCounters {
   readonly unreadable: number
 }
 
-/** What this process does in one scope. */
+/** The role of this process in one scope. */
 export interface ScopeOptions {
   readonly part: GossipRole
 }

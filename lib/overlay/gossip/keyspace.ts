@@ -1,9 +1,13 @@
+/**
+ * The local replica of the gossip rows that one node, their owner, has written. Each write gets the next version number, so
+ * another node catches up with a delta of the rows after the last version that it has.
+ */
 import { assert } from '../../base/assert.js'
 import { type Hash64, summaryHash } from './buckets.js'
 
 /** How much of one owner's history a node has received. */
 export interface KeyspaceSummary {
-  /** The start number of the owner's process. A later epoch replaces all rows of an earlier epoch. */
+  /** Increases when the owner's process restarts. A later epoch replaces all rows of an earlier epoch. */
   readonly epoch: number
   /** Tombstones up to this version are forgotten. */
   readonly gc: number
@@ -44,7 +48,10 @@ export interface RowChange {
   readonly next: Uint8Array | undefined
 }
 
-/** The result of applying a delta. `gap` means that earlier rows are missing locally. */
+/**
+ * The result of applying a delta. `news`: it advanced the local version. `known`: it had nothing new. `old`: it was rejected as
+ * outdated. `gap`: earlier rows are missing locally.
+ */
 export type DeltaResult = 'news' | 'known' | 'old' | 'gap'
 
 /** The approximate encoded size of a row. */

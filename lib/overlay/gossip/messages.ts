@@ -1,4 +1,7 @@
-/** Gossip messages and their encoding. Decoding treats all input as untrusted. */
+/**
+ * The gossip protocol's messages and their encoding. A digest lists the versions that the sender has from each owner (the node
+ * that writes a row), and a delta carries an owner's newer rows. Decoding treats all input as untrusted.
+ */
 import {
   array,
   badMessage,
@@ -31,7 +34,7 @@ const headBytes = 2 * 1024
 /** Upper bound for a summary without the owner's name: three 9-byte numbers plus length prefixes. */
 const summaryHeadBytes = 32
 
-/** Which owners a digest speaks about: all the sender knows, those listed, or those in some buckets. */
+/** Which owners a digest covers: all that the sender knows, those listed, or those in some hash buckets. */
 export type DigestRange =
   | { readonly of: 'all' }
   | { readonly of: 'listed' }
@@ -73,7 +76,7 @@ export function fittingCount(owners: readonly OwnerSummary[]): number {
   return cut === -1 ? owners.length : cut
 }
 
-/** Deltas packed into messages that fit; `more` goes with the last. */
+/** Packs deltas into messages within the size limit. Only the last message carries `more`. */
 export function deltaMessages(
   scope: string,
   deltas: readonly Delta[],

@@ -1,4 +1,8 @@
-/** The owners of one scope as one process sees them: stored, hidden or refused. Pure. */
+/**
+ * Holds a node's gossip rows for one scope, by owner (the node that wrote them). An owner can be hidden, which keeps its rows but
+ * does not show them, or dropped, which deletes its rows and refuses new ones up to an epoch. An owner's epoch rises when it
+ * restarts.
+ */
 import { bucketCount, bucketHashes, bucketOf, fingerprintOf } from './buckets.js'
 import { emptySummary, Keyspace, type KeyspaceSummary, type RowChange } from './keyspace.js'
 import type { DigestRange, OwnerSummary } from './messages.js'
@@ -37,7 +41,7 @@ export class OwnerTable {
     return this.#owners.get(owner)
   }
 
-  /** Begins to hold an owner's rows. */
+  /** Creates the empty keyspace that stores an owner's rows. */
   open(owner: string, epoch: number): Keyspace {
     const keyspace = new Keyspace(owner, epoch, (change) => {
       if (!this.#hiddenSinceMs.has(owner)) this.#changes.push(change)

@@ -1,4 +1,7 @@
-/** Which rows a process may send and accept in one scope. Pure. */
+/**
+ * Decides which gossip rows a process may send and accept in one scope (a separately replicated set of rows). A row's owner is
+ * the node that writes it. A higher epoch replaces all of an owner's rows, which is also how another node retracts them.
+ */
 
 /**
  * The role of a process in a scope.
@@ -36,12 +39,12 @@ export class GossipPermissions {
     this.#o = options
   }
 
-  /** Whether the owner's rows may be sent to this node. */
+  /** Whether the owner's rows may be sent to the node `to`. */
   maySendTo(to: string, owner: string): boolean {
     return (this.part === 'holder' || owner === this.#o.self) && this.#tells(to, owner)
   }
 
-  /** Whether this node may learn that the owner exists. */
+  /** Whether the node `to` may learn that the owner exists. */
   mayName(to: string, owner: string): boolean {
     return owner === this.#o.self || this.#tells(to, owner)
   }

@@ -1,3 +1,7 @@
+/**
+ * The typed API for reading, writing and watching one table that is replicated by gossip. The rows of a node that has failed or
+ * left are hidden.
+ */
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { isSkeinError } from '../../base/errors.js'
 import type { Reader } from '../../base/wire/decode.js'
@@ -30,7 +34,10 @@ export interface TableDeps {
   unread(): void
 }
 
-/** Changes that wait for one reader: at most one for each row, so a slow reader misses steps and never the outcome. */
+/**
+ * The changes queued for one watcher. They are merged per row, so a slow watcher skips intermediate values but always gets the
+ * latest.
+ */
 class Pending {
   readonly #changes = new Map<string, RowChange>()
   #woken: Deferred<void> = deferred()
@@ -130,7 +137,7 @@ export class GossipTable<T> {
     return () => this.#observers.delete(changed)
   }
 
-  /** For `Gossip`: a change of a row of this table. */
+  /** Called by `Gossip` when a row of this table changes. */
   changed(change: RowChange): void {
     for (const pending of this.#pending) pending.add(change)
     for (const observer of this.#observers) observer(change)

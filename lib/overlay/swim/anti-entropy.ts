@@ -1,3 +1,7 @@
+/**
+ * Repairs differences between the member tables of two peers in the SWIM failure detector. A rumour is a membership update that
+ * spreads by gossip, and may be lost. A brief is a member's record reduced to its id, state and version numbers.
+ */
 import type { NodeId } from '../../base/ids.js'
 import { pick } from '../../base/random.js'
 import { TokenBucket } from '../../base/token-bucket.js'
@@ -25,7 +29,7 @@ const quietMs = 70
 const [roundsMax, roundsPerSecond] = [6, 1]
 /** Members asked per round. A single member may lack the same records as we do. */
 const requestsAtOnce = 2
-/** Records one pull brings; the next synchronisation brings more. */
+/** The maximum number of records to pull at once. The next sync fetches the rest. */
 const pullMax = 4096
 const idsPerPull = 128
 /** Limit on the entries of `#pulledMs`. */
@@ -96,7 +100,7 @@ export class AntiEntropy {
     if (records.length > 0) this.#responseBudget.spendLittle(this.#local.sendAll(from, { type: 'gossip' }, records))
   }
 
-  /** Waits for updates in flight, then syncs if the table has not changed or `#patientUntilMs` has passed. */
+  /** Waits for updates in flight, then syncs if the table has not changed or `#postponeUntilMs` has passed. */
   #settle(from: NodeId, digest: number): void {
     this.#isWaiting = true
     this.#local.after(settleMs, () => {
@@ -246,7 +250,7 @@ export class AntiEntropy {
     this.#awaitQuiet()
   }
 
-  /** @param asked the table's digest at the previous round of sync requests */
+  /** @param requested The table's digest at the previous round of sync requests. */
   #awaitQuiet(requested?: number): void {
     const { digest } = this.#local.table
     this.#local.after(quietMs, () => {

@@ -2,8 +2,8 @@
 const scoreMax = 8
 
 /**
- * The local health score, where 0 is healthy. Signs that our own probes are unreliable raise the score, and successful probes
- * lower it. Timeouts are multiplied by score + 1.
+ * The SWIM failure detector's score for its own health, where 0 is healthy. Signs that our own probes are unreliable raise the
+ * score, and successful probes lower it. Timeouts are multiplied by score + 1, so that a slow node does not accuse healthy ones.
  * @see Lifeguard (arXiv 1707.00788) §IV-A
  */
 export class Awareness {

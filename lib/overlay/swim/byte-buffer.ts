@@ -1,3 +1,4 @@
+/** Big-endian binary readers and writers for the packets of the SWIM failure detector. */
 import { assert } from '../../base/assert.js'
 import type { NodeId } from '../../base/ids.js'
 import { badMessage } from '../../base/wire/index.js'

@@ -1,3 +1,7 @@
+/**
+ * Vivaldi network coordinates. Each peer adjusts its position from measured round trips, so that the latency between any two
+ * peers can be estimated without measuring it.
+ */
 import type { Random } from '../../base/random.js'
 
 export const dimensions = 8

@@ -1,3 +1,7 @@
+/**
+ * Protects the SWIM failure detector from unreliable members. An accusation is one member's report that another has failed, and
+ * the accused refutes it by showing that it is alive.
+ */
 import type { NodeId } from '../../base/ids.js'
 
 /** An accuser that wrongly accuses this many members within `windowMs` is ignored. */
@@ -23,7 +27,7 @@ export class Credibility {
     return (this.#accusers.get(accuser)?.ignoredUntilMs ?? 0) > nowMs
   }
 
-  /** Records that `subject` refuted an accusation of silence. */
+  /** Records that `subject` refuted an accusation of being unresponsive. */
   refuted(accuser: NodeId, subject: NodeId, nowMs: number): void {
     const record = this.#accusers.get(accuser) ?? { wrong: new Map<NodeId, number>(), ignoredUntilMs: 0 }
     // Entries are oldest first, so expiry can stop at the first recent entry.

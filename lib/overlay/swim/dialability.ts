@@ -3,8 +3,9 @@ import { addressOf } from './member.js'
 import type { SwimState } from './shared-state.js'
 
 /**
- * Tracks which members accept connections. Only for those members does a refused connection indicate a dead process. A peer
- * behind NAT or a firewall may always refuse, so each linked member's address is tested once while the link is up.
+ * Tracks for the SWIM failure detector which members accept incoming connections. Only for those does a refused connection
+ * indicate a dead process. A peer behind NAT or a firewall may always refuse, so each member's address is tested once while we
+ * have a link (an established connection) to it.
  */
 export class Dialability {
   readonly #local: SwimState

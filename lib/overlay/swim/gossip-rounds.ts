@@ -1,3 +1,7 @@
+/**
+ * Spreads rumours, the membership updates of the SWIM failure detector, in timed rounds. Urgent (`pressing`) rumours are sent at
+ * the normal gossip interval, and low-priority (`calm`) ones less often.
+ */
 import type { NodeId } from '../../base/ids.js'
 import { TokenBucket } from '../../base/token-bucket.js'
 import type { JoinAnnouncer } from './join-announcer.js'
@@ -46,8 +50,8 @@ export class GossipRounds {
 
   /** Schedules a round for a new rumour. */
   hasten(pace: RumourUrgency): void {
-    // Small groups need no round for calm rumours. Seeds introduce newcomers, members reach decisions themselves, and pings carry
-    // both.
+    // Small groups need no round for calm rumours. New members are announced directly by the peer that they joined through, each
+    // member decides on failures itself, and pings carry both kinds of update.
     if (pace === 'calm' && this.#local.introductions.reachAll) return
     this.#hasNewRumour = true
     if (this.#next !== undefined && (pace === 'calm' || !this.#mayHurry(this.#next))) return

@@ -1,8 +1,10 @@
 /**
- * overlay/swim: membership and failure detection. The core decides, and the runner handles the clock and the network.
+ * overlay/swim: cluster membership and failure detection with the SWIM protocol. Peers probe each other and gossip the results,
+ * so detecting a failure needs no leader. `SwimCore` makes the decisions without I/O, and `SwimRunner` connects it to the clock
+ * and the network.
+ * Source: Das et al., SWIM (DSN 2002); Dadgar et al., Lifeguard (arXiv 1707.00788); Dabek et al., Vivaldi (SIGCOMM 2004).
  *
  * May import: base, wire, overlay/transport. Must never know: services, raft, what a member's meta means.
- * Source: Das et al., SWIM (DSN 2002); Dadgar et al., Lifeguard (arXiv 1707.00788); Dabek et al., Vivaldi (SIGCOMM 2004).
  * @module
  */
 export { roundTripMs } from './coordinate.js'

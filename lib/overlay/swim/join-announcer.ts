@@ -4,7 +4,7 @@ import type { MemberTable } from './member-table.js'
 import type { SwimMessage } from './messages.js'
 import type { Timers } from './timers.js'
 
-/** What introductions need of the core's shared state. */
+/** The part of the SWIM core's state that `JoinAnnouncer` needs. */
 interface Introducer {
   readonly table: MemberTable
   readonly timers: Timers
@@ -21,8 +21,9 @@ const betweenMs = 1000
 const gatherMs = 5
 
 /**
- * Announces members that join through this node directly to all members. Wake-ups dominate the cost of forming a group. One
- * batched packet a second wakes members a third as often as rumours do, and misses no member.
+ * Announces members that join through this node directly to all members, instead of by SWIM gossip (rumours). Process wake-ups
+ * dominate the cost of forming a group. One batched packet a second wakes members a third as often as rumours do, and misses no
+ * member.
  */
 export class JoinAnnouncer {
   readonly #local: Introducer

@@ -1,9 +1,14 @@
+/**
+ * The SWIM failure detector's table of members. It supports lookup by id, random selection, and neighbours on a ring sorted by
+ * id. It also maintains hashes of its records, by which two peers compare their tables. A slot here is an index into the record
+ * storage.
+ */
 import { hashText } from '../../base/hash.js'
 import type { NodeId } from '../../base/ids.js'
 import { type Random, randomBelow } from '../../base/random.js'
 import { hashRecord, isDead, isHere, type MemberRecord } from './member.js'
 
-/** Parts of the digest: a difference in one record shows in one of them. */
+/** The number of hash buckets. A differing record changes only its own bucket's hash. */
 export const bucketCount = 256
 /** The finest subdivision for buckets that exceed a packet. Ids that share all 15 hash bits can still overflow a packet. */
 export const finestCount = 2 ** 15
@@ -178,7 +183,7 @@ export class MemberTable {
     }
   }
 
-  /** A random member that passes, found without looking at all of them unless few pass. */
+  /** A random member that satisfies `passes`. Tries 16 random positions before it falls back to a scan. */
   random(random: Random, passes: (record: MemberRecord) => boolean): MemberRecord | undefined {
     const { positionCount } = this
     if (positionCount === 0) return undefined

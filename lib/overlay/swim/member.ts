@@ -1,3 +1,7 @@
+/**
+ * The record that the SWIM failure detector keeps for each member (a peer), and the rules for ordering and merging records. A
+ * member that is accused of having failed refutes that by raising its incarnation number.
+ */
 import { mixBits } from '../../base/hash.js'
 import type { NodeId } from '../../base/ids.js'
 import type { SupportedLanes } from './options.js'
@@ -8,7 +12,7 @@ export type MemberState = 'alive' | 'suspect' | 'dead' | 'left'
 /** What an accuser observed: no response, an accepted connection to an unresponsive process, or a refused connection. */
 export type FailureEvidence = 'silent' | 'accepting' | 'refused'
 
-/** One member's testimony against another. */
+/** One member's report that another appears to have failed. */
 export interface Accusation {
   readonly by: NodeId
   readonly saw: FailureEvidence
@@ -18,10 +22,10 @@ export interface Accusation {
 export interface MemberProfile {
   /** The incarnation in which the profile was published. The higher version wins. */
   readonly version: number
-  /** `host:port` for both lanes, or '' for a member that only dials out. */
+  /** `host:port` for both UDP and TCP, or '' for a member that only makes outgoing connections. */
   readonly address: string
   readonly lanes: SupportedLanes
-  /** Up to 512 bytes that mean something above this layer. */
+  /** Up to 512 bytes of metadata for higher layers, which SWIM does not interpret. */
   readonly meta: Uint8Array
 }
 

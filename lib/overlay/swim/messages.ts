@@ -1,3 +1,7 @@
+/**
+ * The messages that the SWIM failure detectors of peers exchange, and the effects that the I/O-free core asks its runner to
+ * perform. A rumour is a member record that is piggybacked on a packet. A brief is a record's `MemberSummary`.
+ */
 import type { NodeId } from '../../base/ids.js'
 import type { Coordinate } from './coordinate.js'
 import type { FailureEvidence, MemberRecord } from './member.js'
@@ -21,7 +25,10 @@ export type SwimMessage =
   /** `digest` is the hash of the sender's table. A receiver whose digest differs requests a sync. */
   | { readonly type: 'ping'; readonly seq: number; readonly digest: number }
   | { readonly type: 'ack'; readonly seq: number; readonly digest: number; readonly coordinate: Coordinate }
-  /** `remainingMs`: what is left of the asker's own deadline; a nack counts only within it. */
+  /**
+   * Asks the receiver to ping `target` as a relay. `remainingMs` is what is left of the requester's deadline; a nack counts only
+   * within it.
+   */
   | { readonly type: 'ping-req'; readonly seq: number; readonly target: NodeId; readonly remainingMs: number }
   /** The target answered the relay. */
   | { readonly type: 'heard'; readonly seq: number }
@@ -70,7 +77,7 @@ export interface SwimEvent {
 
 export type SwimEffect =
   | { readonly type: 'send'; readonly lane: SwimLane; readonly address: string; readonly packet: SwimPacket }
-  /** Try to connect, give `evidence` of how it went: `refused`, `accepting`, `silent` or `local`. */
+  /** Try to connect to the peer, and report the result through `evidence`: `refused`, `accepting`, `silent` or `local`. */
   | { readonly type: 'triage'; readonly peer: NodeId; readonly address: string; readonly timeoutMs: number }
   /** The complete set of peers to which membership needs links. */
   | { readonly type: 'neighbours'; readonly peers: readonly MemberRecord[] }

@@ -3,22 +3,24 @@ import { addressOf, type MemberRecord } from './member.js'
 import type { SwimState } from './shared-state.js'
 
 /**
- * Neighbours are announced after this long without a join. Introductions come once a second, and hosts start members in waves.
+ * Neighbours are announced after this long without a join. New members are reported in batches once a second, and hosts start
+ * members in waves.
  */
 const settleMs = 2500
 /** The longest delay of an announcement when members keep joining. */
 const settleMaxMs = 30_000
 /**
- * Neighbours linked at first: two, as a decision needs two witnesses. Opening all links at once keeps a host with a hundred
- * processes busy for seconds.
+ * The number of neighbours to connect to at first: two, because declaring a failure needs two witnesses. Opening all links at
+ * once keeps a host with a hundred processes busy for seconds.
  */
 const firstCount = 2
 /** The remaining neighbours are linked after this delay, ±50%. */
 const othersMs = 10_000
 
 /**
- * Chooses the members to keep links to: our successors on the ring. Links wait until joins stop, because a forming group replaces
- * nearly every neighbour and a link costs two handshakes.
+ * Chooses the members to which the SWIM failure detector keeps connections (links) open, in order to notice crashes: our
+ * successors on the ring of members sorted by id. The choice is announced to the runner, which opens the links. That waits until
+ * joins stop, because a forming group replaces nearly every neighbour and a link costs two handshakes.
  */
 export class Neighbours {
   readonly #local: SwimState

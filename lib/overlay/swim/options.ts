@@ -1,8 +1,16 @@
+/**
+ * Tuning options of the SWIM failure detector. A member that fails a probe is suspected, and declared dead unless it refutes that
+ * in time. A rumour is a membership update that spreads by gossip. Packets use one of two lanes: UDP datagrams, or links (TCP
+ * connections).
+ */
 import { SkeinError } from '../../base/errors.js'
 
-/** How members watch each other; every duration in milliseconds of the member's own monotonic clock. */
+/** All durations are in milliseconds, on the member's own monotonic clock. */
 export interface SwimOptions {
-  /** One member is probed per interval. Must be at least twice `pingTimeoutMaxMs`: the second half is for others to try. Default 1,000. */
+  /**
+   * One member is probed per interval. Must be at least twice `pingTimeoutMaxMs`, because the second half is for indirect probes.
+   * Default 1,000.
+   */
   readonly probeIntervalMs?: number
   /** A ping waits clamp(3 × p99 of round trips, min, max) before others are asked to try. Default 100. */
   readonly pingTimeoutMinMs?: number
@@ -22,7 +30,7 @@ export interface SwimOptions {
   readonly gossipIntervalMs?: number
   /** Default 3. */
   readonly gossipFanout?: number
-  /** A rumour is sent at least this many times: in small groups the logarithm alone lets it die. Default 6. */
+  /** A rumour is sent at least this many times, because in small groups the logarithmic formula gives too few. Default 6. */
   readonly transmissionsMin?: number
   /** Largest packet on the datagram lane; 1,200 passes every IPv6 path. Default 1,200. */
   readonly packetBytesMax?: number
@@ -36,7 +44,7 @@ export interface SwimOptions {
   readonly lanes?: SupportedLanes
 }
 
-/** What a member can be reached by. */
+/** How a member can be reached: by UDP and TCP (`both`), or by TCP only (`stream`). */
 export type SupportedLanes = 'both' | 'stream'
 
 export type ResolvedSwimOptions = Required<SwimOptions>
@@ -60,7 +68,10 @@ const lan: ResolvedSwimOptions = {
   lanes: 'both',
 }
 
-/** Fills in the defaults (a LAN's) and checks. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+/**
+ * Fills in the defaults, which suit a LAN, and validates the options.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
 export function resolveSwimOptions(inputOptions: SwimOptions = {}): ResolvedSwimOptions {
   const options = { ...lan, ...inputOptions }
   for (const [name, value] of Object.entries(options)) {
@@ -98,7 +109,10 @@ export function suspicionBounds(
   return { minMs, maxMs: minMs * suspicionBeta }
 }
 
-/** How often one member sends one rumour before it forgets it. @see SWIM §4.1: λ·log N leaves it unknown to N^-(2λ-2) */
+/**
+ * How many times a member sends a rumour before it drops it.
+ * @see SWIM §4.1: after λ·log N rounds, the expected number of members that have missed it is N^-(2λ-2)
+ */
 export function transmissionsOf(members: number, { transmissionsMin }: ResolvedSwimOptions): number {
   return Math.max(transmissionsMin, 4 * Math.ceil(Math.log10(members + 1)))
 }

@@ -1,9 +1,9 @@
 import { type Random, randomBelow } from '../../base/random.js'
 
 /**
- * Every position once per round, in a fresh random order each round: no member waits longer than two rounds for a probe. The
- * shuffle is done as far as it is used, so that a round of 10,000 costs only what was drawn; a position that is added meanwhile
- * is as likely next as any other that is left.
+ * The order in which the SWIM failure detector probes members, as positions in the member table. Each position comes up once per
+ * round, in a new random order, so no member waits longer than two rounds. The shuffle is lazy, so a round of 10,000 costs only
+ * what was drawn. A position that is added during a round is as likely to come next as any other that remains.
  * @see SWIM §4.3
  */
 export class ProbeOrder {

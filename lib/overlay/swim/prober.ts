@@ -1,3 +1,8 @@
+/**
+ * The probing part of the SWIM failure detector. A relay is a member that pings the target on our behalf. Triage is a test TCP
+ * connection, which tells a dead process (refused) from a paused one (accepted). The prober also detects when UDP is blocked, and
+ * switches to links, the peers' TCP connections.
+ */
 import type { NodeId } from '../../base/ids.js'
 import { pick, shuffle } from '../../base/random.js'
 import { type Coordinate, originCoordinate, updateCoordinate } from './coordinate.js'
@@ -16,7 +21,7 @@ const unansweredMax = 3
 /** How long a member with distrusted datagrams is probed by all routes at once. */
 const distrustMs = 60_000
 const coordinatesMax = 4096
-/** A silent relay is probed at once only while fewer probes than this are open. */
+/** An unresponsive relay is probed at once only while fewer probes than this are open. */
 const pursuedMax = 4
 /** Concurrent indirect pings for other members. Further requests get a nack. */
 const errandsMax = 1024
@@ -44,10 +49,10 @@ interface Probe {
   readonly timers: Timer[]
 }
 
-/** When a probe tries to connect as well. */
+/** When a probe also tries a TCP connection: immediately, or after its ping has timed out (`unheard`). */
 export type ProbeDialMode = 'at once' | 'unheard'
 
-/** A ping sent for someone else. */
+/** A ping that we send as a relay for another member. */
 interface Errand {
   readonly requester: NodeId
   readonly seq: number
@@ -188,6 +193,7 @@ export class Prober {
     this.#succeed(probe)
   }
 
+  /** Handles a relay's report that the target answered it. */
   onHeard(seq: number): void {
     const probe = this.#probes.get(seq)
     if (probe === undefined) return
@@ -211,7 +217,7 @@ export class Prober {
     const own = this.#nextSeq()
     const nack = this.#local.after(leftMs * 0.8, () => {
       this.#local.sendSurely(requester, { type: 'nack', seq })
-      // A late response still helps: the errand stays until the asker has given up.
+      // A late ack still helps, so keep the entry until the requester has given up.
       this.#local.after(leftMs * 0.2, () => this.#errands.delete(own))
     })
     this.#errands.set(own, { requester, seq, target, nack })

@@ -1,3 +1,7 @@
+/**
+ * Computes the encoded sizes of SWIM packets and member records, so that a packet can be filled to its limit without encoding it.
+ * A brief is a record without its accusations and profile.
+ */
 import { dimensions } from './coordinate.js'
 import type { MemberRecord } from './member.js'
 import type { SwimMessage, SwimPacket } from './messages.js'
@@ -13,7 +17,7 @@ export function recordBytes({ accusations, profile }: MemberRecord): number {
   return briefBytes + testimony + (profile === undefined ? 0 : 5 + Buffer.byteLength(profile.address) + profile.meta.length)
 }
 
-/** The size of a packet before sealing. */
+/** The size of a packet before encryption. */
 export function packetBytes({ message, records }: Pick<SwimPacket, 'message' | 'records'>): number {
   let sizeBytes = headerBytes + messageBytes(message)
   for (const record of records) sizeBytes += recordBytes(record)

@@ -1,3 +1,8 @@
+/**
+ * Merges incoming member records into the SWIM failure detector's table. Records are ordered by epoch, which rises when a process
+ * restarts, and then by incarnation, which a member raises to refute a report of its failure. A profile holds a member's address
+ * and metadata. A rumour is a record that is spread by gossip.
+ */
 import type { NodeId } from '../../base/ids.js'
 import { TokenBucket } from '../../base/token-bucket.js'
 import { FlapDamper } from './damping.js'
@@ -75,13 +80,13 @@ export class RecordUpdater {
     if (current?.state === 'dead' && current.epoch === epoch) this.#divide()
   }
 
-  /** Records a partition and drops our death rumours. The other side would believe them about its own live members. */
+  /** Records a partition and drops our death rumours. The other side would otherwise accept them for its own live members. */
   #divide(): void {
     this.#returnedMs = this.#local.nowMs
     this.#local.rumours.dropDead()
   }
 
-  /** Takes a record from outside; true when it changed something. */
+  /** Merges a record from another member. Returns true if it changed something. */
   learn(record: MemberRecord, origin: RecordOrigin, from: NodeId): boolean {
     if (record.id === this.#local.id) return this.#aboutUs(record, from)
     if (this.removed.has(record.id)) return false
@@ -123,8 +128,8 @@ export class RecordUpdater {
   }
 
   /**
-   * After a partition each side holds the other side dead, so the accused member is probed and the report is not synced. Returns
-   * false if no partition is healing.
+   * Resolves a member that is dead in one table and alive in another. After a partition each side considers the other side dead,
+   * so the member is probed and the report is not synced. Returns false if no partition is healing.
    */
   settleOpposite(death: MemberSummary): boolean {
     if (this.#isUndivided) return false

@@ -1,3 +1,7 @@
+/**
+ * The SWIM failure detector's queue of rumours: member records that are piggybacked on outgoing packets a limited number of
+ * times.
+ */
 import type { NodeId } from '../../base/ids.js'
 import { isDead, type MemberRecord } from './member.js'
 import { briefBytes, recordBytes } from './record-bytes.js'

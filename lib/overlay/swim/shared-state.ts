@@ -1,3 +1,8 @@
+/**
+ * The state and send helpers that the parts of the SWIM failure detector share. Sending only queues an effect, which the runner
+ * performs. Packets go by UDP datagram or over a link (a TCP connection), and rumours (gossiped member records) are piggybacked
+ * on them.
+ */
 import type { NodeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import { Awareness } from './awareness.js'
@@ -20,7 +25,7 @@ export interface SwimSendOptions {
 /** Packet size for records sent over a link, where the MTU does not apply. */
 const linkPacketBytesMax = 16_384
 
-/** Messages that rumours ride on. */
+/** The message types on which rumours are piggybacked. */
 const bearers: ReadonlySet<SwimMessage['type']> = new Set(['ping', 'ack', 'gossip'])
 
 export interface SwimStateConfig {
@@ -91,7 +96,7 @@ export class SwimState {
     return this.hasDatagrams && member?.profile?.lanes === 'both'
   }
 
-  /** Can a packet be handed over at all, without a relay? */
+  /** True if a packet can be sent to the member directly, by link or datagram. */
   reaches(member: MemberRecord): boolean {
     return this.links.has(member.id) || this.takesDatagrams(member)
   }
@@ -153,7 +158,7 @@ export class SwimState {
     if (address !== undefined) this.emit({ type: 'triage', peer: member.id, address, timeoutMs })
   }
 
-  /** Passes a record on. */
+  /** Queues a record for gossip. */
   spread(record: MemberRecord, pace: RumourUrgency = 'pressing'): void {
     if (pace === 'pressing') this.updateCount++
     this.rumours.add(record, pace)

@@ -1,3 +1,4 @@
+/** Saves and restores the SWIM failure detector's member list, so that a restarted peer knows whom to contact. */
 import { type NodeId, parseNodeId } from '../../base/ids.js'
 import { array, bytes, natural, object, oneOf, optional, read, string } from '../../base/wire/index.js'
 import type { MemberRecord, MemberState } from './member.js'

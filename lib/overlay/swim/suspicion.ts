@@ -1,8 +1,12 @@
+/**
+ * Computes when the SWIM failure detector declares a suspected member dead. An accusation is one member's report of a failed
+ * probe, with what it saw: no response, an accepted connection or a refused one.
+ */
 import type { NodeId } from '../../base/ids.js'
 import type { Accusation } from './member.js'
 import { type ResolvedSwimOptions, suspicionBounds } from './options.js'
 
-/** Everything the end of a suspicion depends on. Times are this member's own. */
+/** The inputs to a suspicion's timeout. Times are on the local clock. */
 export interface SuspicionState {
   /** Accusations by live, credible members. */
   readonly credible: readonly Accusation[]
@@ -16,7 +20,7 @@ export interface SuspicionState {
   readonly degradedMs: number | undefined
   /** When the suspect's last packet arrived during this suspicion. */
   readonly heardMs: number | undefined
-  /** Our own health score, when nobody but us accuses; else 0. */
+  /** Our own health score (0 is healthy) if we are the only accuser, and otherwise 0. */
   readonly localHealth: number
 }
 

@@ -1,3 +1,8 @@
+/**
+ * Tracks the members that the SWIM failure detector suspects, until they refute the suspicion or the decision is made that they
+ * are dead. An accusation is one member's report of a failed probe. A degraded member is a suspect whose host still accepts
+ * connections. A member's observers are its predecessors on the ring of ids.
+ */
 import type { NodeId } from '../../base/ids.js'
 import { Credibility } from './credibility.js'
 import { Dialability } from './dialability.js'

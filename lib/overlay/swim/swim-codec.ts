@@ -1,3 +1,7 @@
+/**
+ * The binary wire format of the SWIM failure detector's packets. A brief is a member's record without its accusations and its
+ * profile (address and metadata).
+ */
 import { assert } from '../../base/assert.js'
 import { parseHostPort } from '../../base/host-port.js'
 import type { NodeId } from '../../base/ids.js'
@@ -18,7 +22,7 @@ import { briefOf, type MemberSummary, type SwimMessage, type SwimPacket } from '
 import { briefBytes, packetBytes } from './record-bytes.js'
 
 const version = 1
-/** Order is the wire format. */
+/** The indexes in these three lists are sent on the wire, so their order must not change. */
 const types = ['ping', 'ack', 'ping-req', 'heard', 'nack', 'gossip', 'sync', 'briefs', 'pull', 'share'] as const
 const states: readonly MemberState[] = ['alive', 'suspect', 'dead', 'left']
 const seen: readonly FailureEvidence[] = ['silent', 'accepting', 'refused']

@@ -1,3 +1,8 @@
+/**
+ * The failure detector that runs in every peer. Members probe each other and spread the results as rumours (gossiped member
+ * records). A member's epoch rises when it restarts, and its incarnation when it refutes a report of its failure. Its profile
+ * holds its address and metadata. A seed is the peer through which a new member joins.
+ */
 import { assert, unreachable } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import type { NodeId } from '../../base/ids.js'
@@ -33,7 +38,7 @@ const contactMs = 500
 const contactsAtOnce = 3
 /** How long to wait for a seed's sync request. A seed that sends none already knows us, or is busy. */
 const hostMs = 250
-/** The group as a whole tries each of its dead about once in this time. */
+/** The group as a whole tries to contact each dead member about once in this time. */
 const healMs = 1000
 /** The share of pings to dead members that also dial. Dials cost more, and only a few need to succeed. */
 const healDialShare = 0.25
@@ -45,7 +50,7 @@ const profilesMax = 100
 
 export interface SwimConfig {
   readonly id: NodeId
-  /** How often this process was started under this id, from 1; a restart always wins over its past. */
+  /** How often a process was started under this id, from 1. Records of a later start override those of an earlier one. */
   readonly epoch: number
   readonly address: string
   readonly meta?: Uint8Array
@@ -71,8 +76,8 @@ export interface MemberView {
 }
 
 /**
- * SWIM with Lifeguard as a function of time and packets: every method returns what is to be done. Holds no timer and no
- * socket; `wakeAtMs` says when to tick.
+ * SWIM with the Lifeguard extensions, without timers or sockets. Each input takes the current time and returns the effects for
+ * the caller to perform. `wakeAtMs` says when to call `tick`.
  * @see Das et al., SWIM (DSN 2002); Dadgar et al., Lifeguard (arXiv 1707.00788)
  */
 export class SwimCore {
@@ -249,7 +254,7 @@ export class SwimCore {
         if (dialledAt !== undefined) dialability.accepted(peer, dialledAt)
         dialability.check(peer)
         if (current === undefined && dialledAt === undefined) introductions.came(peer)
-        // A seed, or someone who came in through us.
+        // An unknown peer is either our seed or a member that joins through us.
         const isNew = current === undefined || !isHere(current)
         if (table.size === 1 && dialledAt !== undefined) this.#awaitHost(peer)
         else if (isNew || table.hereCount === 1 || !(this.#wasHeard || this.#isKnown)) this.#sync.requestSync(peer)
@@ -384,7 +389,7 @@ export class SwimCore {
       return true
     }
     if (epoch < current.epoch) {
-      // A process that was replaced and does not know it.
+      // The sender is an outdated process of this member, so send it the newer record.
       this.#ledger.sendRecord(from, current)
       return false
     }
@@ -465,7 +470,10 @@ export class SwimCore {
     this.#nextContact = this.#local.after(contactMs * (1 + this.#local.random()), () => this.#contactMembers())
   }
 
-  /** Each of the dead is tried about once a second by the group, not by each member. */
+  /**
+   * Schedules the next attempt to contact a dead member. The interval is scaled so that the whole group tries each about once a
+   * second.
+   */
   #healLater(): void {
     const { table, timers, random } = this.#local
     timers.cancel(this.#nextHeal)

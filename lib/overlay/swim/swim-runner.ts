@@ -1,3 +1,7 @@
+/**
+ * Connects the I/O-free SWIM failure detector to the clock, UDP datagrams and links (the authenticated TCP connections between
+ * peers). It feeds packets, link events and ticks to the core, and performs the effects that the core returns.
+ */
 import createDebug from 'debug'
 import { assert } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
@@ -29,14 +33,14 @@ export interface SwimLinks {
 /** The part of `DatagramLane` that SWIM uses. */
 export interface SwimDatagrams {
   readonly payloadMaxBytes: number
-  /** Returns false if the packet could not be sealed or the address is unreachable from here. */
+  /** Returns false if the packet could not be encrypted or the address is unreachable from here. */
   send(address: string, payload: Uint8Array): boolean
   onPacket(listener: (packet: { readonly sender: string; readonly payload: Uint8Array }) => void): void
 }
 
 export interface SwimRunnerOptions {
   readonly node: NodeId
-  /** Number of this start of the process: higher each time. */
+  /** Must be higher at each start of the process. */
   readonly epoch: number
   readonly address: string
   /** At most 512 bytes for whoever reads `MemberView.meta`. */
@@ -72,14 +76,14 @@ export interface SwimCounters {
   readonly sentBytes: number
   readonly received: number
   readonly receivedBytes: number
-  /** Packets no link or lane took. */
+  /** Packets that could be sent neither by datagram nor over a link. */
   readonly unsent: number
   readonly malformed: number
-  /** Packets whose sender was not who the link or the seal proved it to be. */
+  /** Packets whose claimed sender differed from the sender that the link or the datagram's encryption identified. */
   readonly impostors: number
   /** How often this member raised its epoch above an epoch reported for it. */
   readonly outbid: number
-  /** 1 while our datagrams do not pass. */
+  /** 1 while this member uses only links, because its datagrams are blocked or disabled. */
   readonly isStreamOnly: number
 }
 
@@ -89,7 +93,7 @@ const user = 'swim'
 const endings: { readonly [evidence in Evidence]?: PeerEvidence } = { reset: 'reset', silent: 'expired' }
 /** Dead members dialled at once. Beyond this limit the oldest attempt is abandoned. */
 const soughtMax = 8
-/** Two rounds of gossip: six others know by then, and pass it on. */
+/** How long `leave` waits: two gossip rounds, after which six other members know and pass it on. */
 const farewellMs = 250
 /** A forward jump of the wall clock by this much means that the host slept or the clock was set. Both trigger a refresh. */
 const sleptMs = 5000
@@ -101,7 +105,7 @@ export class SwimRunner implements SwimMembership, AsyncDisposable {
   readonly #watchers = new Set<(event: SwimEvent) => void>()
   /** Peers to which membership keeps or attempts a link. */
   readonly #linked = new Set<string>()
-  /** The dead members among `#kept`, oldest first. */
+  /** The dead members among `#linked`, oldest first. */
   readonly #sought = new Set<string>()
   readonly #count = {
     datagrams: 0,
@@ -321,7 +325,7 @@ export class SwimRunner implements SwimMembership, AsyncDisposable {
     this.#o.links.release(peer, user)
   }
 
-  /** Dials a dead member until the neighbours next change. At most `soughtMax` members are dialled at once. */
+  /** Dials a dead member until the neighbours next change. At most `deadDialsMax` members are dialled at once. */
   #seek(peer: string, address: string): void {
     if (this.#linked.has(peer)) return
     this.#sought.add(peer)

@@ -1,3 +1,7 @@
+/**
+ * Limits the bandwidth that the SWIM failure detector spends on sync replies, in which it sends parts of its member table to
+ * other peers.
+ */
 import type { NodeId } from '../../base/ids.js'
 
 /**
@@ -59,7 +63,7 @@ export class SyncBudget {
     if (this.#ends.size < askersMax || this.#ends.has(requester)) this.#ends.set(requester, begins + sizeBytes)
   }
 
-  /** True while everybody is answered. */
+  /** True while more than half of the budget is left, so that every request is answered. */
   hasPlenty(nowMs: number): boolean {
     this.#fill(nowMs)
     return this.#leftBytes > burstBytes / 2

@@ -4,7 +4,10 @@ import { parseHostPort } from '../../base/host-port.js'
 import { afterFairly, evidenceOf, foreignZone, nextAddressAfterMs } from '../transport/index.js'
 import type { FailureEvidence } from './member.js'
 
-/** What trying to connect shows of a peer; never rejects. */
+/**
+ * A test connection, by which the failure detector tells a dead process (`refused`) from a paused one (`accepting`) or an
+ * unreachable host (`silent`). `local` means that the attempt failed on our side. Never rejects.
+ */
 export type TcpTriage = (address: string, timeoutMs: number) => Promise<FailureEvidence | 'local'>
 
 /** Opens and closes a TCP connection. Reports `accepting` or `refused` as the host responds, and `silent` on a timeout. */

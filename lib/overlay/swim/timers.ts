@@ -1,11 +1,11 @@
 import type { NodeId } from '../../base/ids.js'
 
-/** Something that happens later, unless it is cancelled. */
+/** A scheduled callback. `callback` is undefined once the timer has fired or was cancelled. */
 export interface Timer {
   dueMs: number
   readonly order: number
   callback: ((nowMs: number, about: NodeId) => void) | undefined
-  /** The member id passed to an `callback` that many timers share. Empty otherwise. */
+  /** The member id to pass to a `callback` that many timers share. Empty otherwise. */
   readonly about: NodeId
 }
 
@@ -13,7 +13,10 @@ const nobody = '' as NodeId
 /** Smaller heaps are not worth compacting. */
 const tidyFrom = 64
 
-/** The core's timers: a heap in virtual time that uses no host timers. */
+/**
+ * The SWIM core's timers, in a binary min-heap. It uses no real timers: the caller supplies the time and takes those that are
+ * due.
+ */
 export class Timers {
   #heap: Timer[] = []
   #added = 0

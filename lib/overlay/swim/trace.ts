@@ -1,4 +1,4 @@
-/** The lines of `DEBUG=skein:swim`. Each function returns undefined for what is neither a probe nor a decision. Pure. */
+/** Formats the failure detector's debug output (`DEBUG=skein:swim`). Only probes and changes of a member's state produce a line. */
 import type { Accusation, FailureEvidence } from './member.js'
 import type { SwimEffect, SwimEvent, SwimLane, SwimMessage, SwimPacket } from './messages.js'
 

@@ -1,3 +1,4 @@
+/** Parses a peer's listen and connect addresses, and chooses the address that it advertises to other peers. */
 import { SkeinError } from '../../base/errors.js'
 import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
 

@@ -1,3 +1,7 @@
+/**
+ * Admission control for links, the authenticated connections between peers. An operator is a client with administrative rights,
+ * and a newcomer is a joining peer or client that has no certificate yet.
+ */
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { type Identity, type LinkRole, mustRenew } from '../../protocol/security/index.js'
@@ -38,7 +42,10 @@ export class LinkAdmission {
     this.#quotas.take(link)
   }
 
-  /** @param process the remote process: see `Link.instance` */
+  /**
+   * Returns the error with which to refuse the link, or undefined to admit it.
+   * @param process The random id that the remote process chose at its start.
+   */
   rejection(identity: Identity, process: string, remote: string): SkeinError | undefined {
     return (
       this.#full(identity) ??

@@ -3,7 +3,7 @@ import type { Link } from './link.js'
 
 export interface BulkLinksDeps {
   readonly clock: Clock
-  /** A new link to this peer, for bulk only. */
+  /** Opens a new bulk link to this peer. */
   dial(node: string, address: string | undefined): Promise<Link>
 }
 
@@ -17,7 +17,10 @@ interface PooledLink {
 /** How long a link that nobody uses stays. */
 const idleMs = 30_000
 
-/** Secondary links for large transfers that are not urgent. They are dialled on demand and closed when idle. */
+/**
+ * A pool of secondary connections (links) to peers, for large transfers that are not urgent. They are opened on demand and closed
+ * when idle.
+ */
 export class BulkLinks {
   readonly #deps: BulkLinksDeps
   readonly #links = new Map<string, PooledLink>()
@@ -32,7 +35,10 @@ export class BulkLinks {
     return await use(link).finally(release)
   }
 
-  /** The link stays until `release`. @param address Default: where the peer is kept. */
+  /**
+   * Keeps the link open until `release` is called.
+   * @param address Default: the address registered for the peer's main link.
+   */
   async borrow(node: string, address?: string): Promise<{ readonly link: Link; release(): void }> {
     const pooled = this.#links.get(node) ?? this.#begin(node, address)
     pooled.users++
@@ -42,7 +48,7 @@ export class BulkLinks {
       const isIdle = pooled.users === 0 && this.#links.get(node) === pooled
       if (isIdle) pooled.cancelIdle = this.#deps.clock.after(idleMs, () => this.close(node, 'not in use'))
     }
-    // A failed dial is forgotten with its users.
+    // A failed dial needs no `release`, because it removes its pool entry.
     return { link: await pooled.link, release }
   }
 

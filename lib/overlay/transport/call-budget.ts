@@ -1,4 +1,7 @@
-/** How many calls may be in flight on one link, in one direction. Each lane has its own count, so no lane can starve another. */
+/**
+ * Limits the RPC calls in flight on one connection between peers, in one direction. Calls are grouped by kind into lanes. Each
+ * lane has its own count, so that none can starve another.
+ */
 import type { CallLane } from '../../protocol/contract/call.js'
 import type { LinkRole } from '../../protocol/security/index.js'
 

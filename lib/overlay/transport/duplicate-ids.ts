@@ -19,10 +19,16 @@ const responseTimeoutMs = 1_000
 /** How long a probe's result is valid. A refused process retries well within this time. */
 const validMs = 30_000
 
-/** Begins the instance of a worker that was started under another name than its node's. To older releases it means nothing. */
+/**
+ * Prefixes the instance id (a random id per process start) of a worker that was started under a name other than its node's. Older
+ * releases ignore it.
+ */
 export const renamedMark = 'other-'
 
-/** True if only the holder of a worker's id was started under another name. It is then probably a copy of the claimant. */
+/**
+ * True if the connected process (`holder`) must give its node id up to the new one. That is so if only the holder was started
+ * under another name, because it is then probably a clone of the claimant.
+ */
 export function yieldsTo(holder: string, claimant: string): boolean {
   return holder.startsWith(renamedMark) && !claimant.startsWith(renamedMark)
 }
@@ -34,7 +40,10 @@ export function yieldsTo(holder: string, claimant: string): boolean {
 export class DuplicateIds {
   readonly #probes = new WeakMap<ProbedLink, Probe>()
 
-  /** Whether a link of this process may take the place of `before`; called again with each attempt. */
+  /**
+   * Returns undefined if the process `instance` may replace the existing link `before`, and otherwise the error with which to
+   * refuse it. Called for each connection attempt.
+   */
   check(node: string, instance: string, before: ProbedLink | undefined, nowMs: number): SkeinError | undefined {
     if (before === undefined || before.instance === instance) return undefined
     const last = this.#probes.get(before)

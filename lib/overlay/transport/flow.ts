@@ -1,3 +1,4 @@
+/** Credit-based flow control for the streams of RPC calls between peers. */
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 
 /**
@@ -18,7 +19,7 @@ export class StreamReader {
   #windowBytes = windowBytes
   #ungrantedBytes = 0
   #takenBytes = 0
-  /** Set once no more will come; with an error when it broke off. */
+  /** Set once the stream has ended, with the error if it failed. */
   #end: { readonly error?: unknown } | undefined
   #waiting: Deferred<Taken> | undefined
 
@@ -83,7 +84,7 @@ export class StreamReader {
     this.#waiting = undefined
   }
 
-  /** Credit goes back in halves of the window, not with every item. */
+  /** Credit is returned once half a window has been consumed, not after every item. */
   #took(sizeBytes: number): void {
     this.#takenBytes += sizeBytes
     if (this.#takenBytes < windowBytes / 2 || this.#end !== undefined) return
@@ -93,7 +94,7 @@ export class StreamReader {
   }
 }
 
-/** The writing end of a stream: knows how much the reader will still take. */
+/** The writing end of a stream. Tracks the credit that the reader has granted. */
 export class StreamWriter {
   #creditBytes = windowBytes
   #waiting: Deferred<void> | undefined

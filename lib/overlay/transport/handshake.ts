@@ -1,3 +1,7 @@
+/**
+ * The handshake that turns a TLS connection into a link: an authenticated connection to a peer or client, with an agreed wire
+ * version. The dialler is the end that connected, and the acceptor the end that listened.
+ */
 import { assert, unreachable } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import * as wire from '../../base/wire/index.js'
@@ -201,7 +205,7 @@ export class Handshake {
 
   /**
    * Whether a refusal is authoritative. Any admissible manager qualifies, even if we dialled another node. A holder of our own
-   * key qualifies only for `aboutDuplicates`.
+   * key qualifies only for `duplicateCodes`.
    */
   #isAuthority(code: string, proof: Proof | undefined): boolean {
     if (proof === undefined) return false

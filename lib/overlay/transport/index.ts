@@ -1,5 +1,7 @@
 /**
- * overlay/transport: authenticated links between peers, and calls over them.
+ * overlay/transport: links, the authenticated and encrypted connections between peers, and RPC over them. One link carries Raft,
+ * failure detection, gossip and calls. `LinkPool` opens and maintains the links. They run over WebSockets on TLS, or over an
+ * in-memory network in tests.
  *
  * May import: base, model, wire, security, contract (who may call which method). Must never know: who is alive, who leads, what raft frames and calls mean.
  * @module

@@ -1,3 +1,4 @@
+/** Timeouts that allow for a stall of the local event loop, so that a busy process does not blame its peers. */
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 
@@ -33,7 +34,10 @@ export interface SilenceView {
   readonly silentAfterMs: number
 }
 
-/** Decides whether a link is silent. `late` means that this process stalled and must read before it decides. */
+/**
+ * Decides whether a connection has timed out (`silent`) or not (`heard`). `late` means that this process stalled, and must read
+ * its sockets before it decides.
+ */
 export function evaluateSilence({ nowMs, dueMs, heardMs, silentAfterMs }: SilenceView): 'heard' | 'late' | 'silent' {
   if (nowMs - heardMs < silentAfterMs) return 'heard'
   return nowMs - dueMs > lateMs ? 'late' : 'silent'

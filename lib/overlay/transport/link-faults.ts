@@ -12,7 +12,7 @@ import {
 /**
  * A fault between this process and another.
  * - `silent` blocks both directions, `deaf` blocks incoming traffic and `mute` blocks outgoing traffic.
- * - `connectionRefused` resets open connections and refuses new connections.
+ * - `refused` resets open connections and refuses new connections.
  */
 export type LinkFault = 'silent' | 'deaf' | 'mute' | 'refused'
 
@@ -222,7 +222,7 @@ class FaultyConnection implements Connection {
     if (this.#isMute) queueMicrotask(() => this.#end({ evidence: 'reset', reason: '' }))
   }
 
-  /** Nothing is held back any more. */
+  /** Delivers the held traffic, and stops holding traffic back. */
   letGo(): void {
     this.#mayHold = false
     this.#flush()

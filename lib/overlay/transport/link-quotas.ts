@@ -5,8 +5,8 @@ import { type Identity, isClient } from '../../protocol/security/index.js'
 const holdersMin = 8
 
 /**
- * Link quotas per node and per client certificate, so that no peer can take all links. A join token yields any number of
- * certificates, so apps and operators also have a quota per role.
+ * Limits the connections (links) per node and per client certificate, so that none can take all of a peer's capacity. A join
+ * token yields any number of certificates, so clients (apps and operators) also have a quota per role.
  */
 export class LinkQuotas {
   readonly #limit: number

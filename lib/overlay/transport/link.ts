@@ -1,3 +1,8 @@
+/**
+ * A link is an authenticated connection between two peers, or between a client and a peer. After its handshake it multiplexes
+ * Raft, SWIM, gossip and RPC traffic as separate channels, and closes if the other end stops responding. The dialler is the end
+ * that connected. A newcomer is a joining peer or client without a certificate.
+ */
 import { SkeinBug } from '../../base/assert.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { SharedIntervals } from '../../base/async/shared-intervals.js'
@@ -77,7 +82,7 @@ const numberedBytes = 5
 const newcomerMaxBytes = 512 * 1024
 /** How long a graceful close may take before the connection is destroyed. */
 const goodbyeMs = 500
-/** How long a link that lost a double dial may finish its calls. */
+/** How long a superseded link may finish its calls, for example after both ends dialled each other at once. */
 const retireMs = 1000
 
 /** One authenticated connection: handshake, keep-alive, channels, calls. */
@@ -92,7 +97,7 @@ export class Link implements RpcLink {
   #established: EstablishedHandshake | undefined
   #heardMs: number
   #upSinceMs = Number.POSITIVE_INFINITY
-  /** The latest mark received and not yet acknowledged. */
+  /** The latest pacing mark received and not yet acknowledged. The sender's congestion window depends on the acknowledgement. */
   #readUpTo: number | undefined
   /** When a call was last made, answered or under way. */
   #usedMs: number
@@ -165,7 +170,7 @@ export class Link implements RpcLink {
     return this.#deps.connection.remote
   }
 
-  /** The address at which the other end took our connection; undefined where it dialled us. */
+  /** The address that we connected to, or undefined for an incoming connection. */
   get dialledAt(): string | undefined {
     return this.side === 'dialler' ? this.remote : undefined
   }
@@ -432,7 +437,7 @@ export class Link implements RpcLink {
     const { connection, options } = this.#deps
     this.#cancelTimer()
     this.#outbox.close()
-    // A graceful close would only wait for the silent peer.
+    // A graceful close would only wait for the unresponsive peer.
     if (evidence === 'silent') connection.destroy()
     else connection.close(reason)
     const cancel = options.clock.after(goodbyeMs, () => connection.destroy())

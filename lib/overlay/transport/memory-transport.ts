@@ -23,12 +23,12 @@ interface Pending {
   readonly connect: () => void
 }
 
-/** What TLS would have proved of both ends. */
+/** The connection details that a real TLS handshake would provide. */
 type TlsInfo = Pick<Connection, 'certificate' | 'shown' | 'binding' | 'serverName'>
 
 /**
- * An in-process network. Hosts are named by the host part of their addresses. A cut behaves like TCP over a dead path: data waits
- * without an error and arrives after healing.
+ * An in-memory implementation of `Transport`, with injectable partitions, delays and crashes. Hosts are named by the host part of
+ * their addresses. A cut behaves like TCP over a dead path: data waits without an error and arrives after healing.
  */
 export class MemoryNetwork {
   readonly clock: Clock
@@ -62,7 +62,7 @@ export class MemoryNetwork {
     for (const connection of this.#connections) connection.flush()
   }
 
-  /** Milliseconds every message between the two takes from now on. */
+  /** Sets the one-way latency between two hosts. */
   delay(a: string, b: string, delayMs: number): void {
     this.#delaysMs.set(pairOf(a, b), delayMs)
   }
@@ -189,9 +189,9 @@ class MemoryConnection implements Connection {
   #other!: MemoryConnection
   #user: ConnectionUser | undefined
   #finish!: () => void
-  /** Parcels in flight to the other end. */
+  /** Messages and close events in flight to the other end. */
   readonly #parcels: Parcel[] = []
-  /** Parcels that arrived before `open`. */
+  /** Deliveries that arrived before `open`. */
   readonly #early: Parcel[] = []
   #flying = false
   #ended: ConnectionEnd | undefined
@@ -239,7 +239,7 @@ class MemoryConnection implements Connection {
     this.#leave({ evidence: 'reset', reason: '' }, { evidence: 'reset', reason: '' })
   }
 
-  /** Delivers the waiting parcels. Only one batch is in flight at a time, which keeps the order when the delay changes. */
+  /** Delivers the outgoing queue. Only one batch is in flight at a time, which keeps the order when the delay changes. */
   flush(): void {
     const { clock } = this.#switchboard
     if (this.#flying || this.#parcels.length === 0 || this.#switchboard.isCut(this.host, this.#other.host)) return

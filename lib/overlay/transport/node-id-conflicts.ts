@@ -15,7 +15,10 @@ interface Claim {
 /** A refused process stops, so its claim is kept long enough for somebody to see it. */
 const rivalryMs = 600_000
 
-/** Remembers the nodes that a second process has claimed while the first one was alive. */
+/**
+ * Records when a second process tries to connect with the id of a node that is already connected (the holder). It counts as a
+ * conflict only if the holder then answers a probe, because the claim may otherwise be a restart after a crash.
+ */
 export class NodeIdConflicts {
   readonly #claims = new Map<string, Claim>()
 

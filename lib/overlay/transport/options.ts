@@ -1,3 +1,4 @@
+/** The timeouts and limits of links, the authenticated connections between peers. */
 import type { BackoffOptions } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
 import type { Random } from '../../base/random.js'
@@ -15,7 +16,10 @@ export interface LinkOptions {
   readonly handshakeTimeoutMs?: number
   /** Concurrent incoming handshakes. Further connections are dropped. Default 256. */
   readonly handshakesMax?: number
-  /** Concurrent newcomer links. Beyond this limit the oldest is closed. Default 256. */
+  /**
+   * Concurrent links of newcomers, which are joining and have no certificate yet. Beyond this limit the oldest is closed. Default
+   * 256.
+   */
   readonly newcomersMax?: number
   /** Links that may be up at once; the next worker or app is refused with ERR_SKEIN_BUSY. Default 16,384. */
   readonly linksMax?: number
@@ -27,9 +31,12 @@ export interface LinkOptions {
   readonly unusedMs?: number
   /** Long-lived methods that do not count as use of a link. */
   readonly lastingCalls?: ReadonlySet<string>
-  /** Delay before a kept peer is dialled again: base/backoff. Default 50 to 3,000 ms. */
+  /** The backoff before reconnecting to a peer to which a link must be kept. Default 50 to 3,000 ms. */
   readonly redial?: BackoffOptions
-  /** This worker was started under another name than its node's, so it yields to a process that has that name. Default false. */
+  /**
+   * This worker was started under a name other than its node's, so it gives its node id up to a process that has that name.
+   * Default false.
+   */
   readonly isRenamed?: boolean
   /** Wire versions this end speaks. Only tests set it. */
   readonly versions?: VersionRange

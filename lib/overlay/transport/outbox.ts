@@ -1,3 +1,8 @@
+/**
+ * Prioritises the traffic on one connection between peers (a link), so that heartbeats do not wait behind large messages. Lossy
+ * messages (Raft, SWIM and gossip) are dropped under congestion. Ordered messages (RPC) are queued, and paced by a congestion
+ * window with marks that the receiver acknowledges.
+ */
 import { BoundedQueue } from '../../base/async/bounded-queue.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { SkeinError } from '../../base/errors.js'
@@ -44,11 +49,11 @@ class Queue {
 
 export interface OutboxDeps {
   readonly connection: Connection
-  /** Milliseconds of this process. */
+  /** The local monotonic time. */
   nowMs(): number
   /** Asks the other end to acknowledge everything sent so far: see `read`. */
   sendMark(number: number): void
-  /** Answers pile up because the other end asks and does not read. */
+  /** Called when too much is queued because the other end sends requests but does not read the responses. */
   overrun(): void
 }
 
@@ -168,7 +173,7 @@ export class LinkOutbox {
     return this.#capacityFreed.promise
   }
 
-  /** Hands over what the connection has room for; called whenever bytes have left. */
+  /** Writes queued frames while the connection's buffer has space. Called whenever that buffer drains. */
   pump(): void {
     if (this.#ordered.bytes > orderedFrameBytes) {
       const probe = this.#pace.begins(this.#nowMs())

@@ -5,9 +5,10 @@ import type { ResolvedLinkOptions } from './options.js'
 /** What a reconnector needs of its pool. */
 export interface ReconnectorDeps {
   readonly options: ResolvedLinkOptions
-  /** Dials and adopts the link; rejects when there is none. */
+  /** Connects, and adds the link to the pool. Rejects if that fails. */
   dial(address: string, signal: AbortSignal): Promise<unknown>
   isUp(): boolean
+  /** Reports a failed connection attempt. */
   missed(address: string, error: SkeinError): void
 }
 
@@ -19,9 +20,10 @@ const lasting: ReadonlySet<string> = new Set([
   'ERR_SKEIN_WIRE_VERSION',
   'ERR_SKEIN_FORBIDDEN',
 ])
+/** An attempt number that is high enough to give the maximum backoff. */
 const slowest = 30
 
-/** Holds a link to one peer: dials whenever there is none, with growing and jittered pauses. */
+/** Keeps a connection (link) to one peer open. It reconnects whenever there is none, with exponential backoff and jitter. */
 export class Reconnector {
   readonly #deps: ReconnectorDeps
   #address: string
@@ -45,7 +47,7 @@ export class Reconnector {
     void this.#dial()
   }
 
-  /** A new address is dialled at once: what failed at the old one says nothing about it. */
+  /** Switches to a new address and dials it at once, resetting the backoff. */
   move(address: string): void {
     if (address === this.#address) return
     this.#address = address
@@ -112,7 +114,7 @@ export class Reconnector {
   }
 }
 
-/** An unknown key is a passing fault, as during cluster creation: the other end accepts the key once it has caught up. */
+/** An unknown key is a temporary error, as during cluster creation: the other end accepts the key once it has caught up. */
 function isLasting(rejection: SkeinError): boolean {
   const isUnknownKey = isSkeinError(rejection, 'ERR_SKEIN_BAD_CERTIFICATE') && rejection.detail.reason === 'retired-root'
   return lasting.has(rejection.code) && !isUnknownKey

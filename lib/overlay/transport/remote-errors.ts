@@ -4,7 +4,7 @@ import { encode } from '../../base/wire/index.js'
 import { hasUpgradeAdvice, upgradeAdvice, upgradedDetail } from '../../model/legacy-text/errors.js'
 import { linkMethods } from '../../protocol/contract/authorize.js'
 
-/** An error as it travels. */
+/** An error as it is sent between peers, in an RPC response or a refused handshake. */
 export interface WireError {
   readonly code: string
   readonly message: string
@@ -22,7 +22,7 @@ export function errorToWire(error: unknown, method = ''): WireError {
   return { code: error.code, message, detail: small(error.detail) ? error.detail : {} }
 }
 
-/** The error the other end meant. A code that is not one of skein's becomes ERR_SKEIN_REMOTE. */
+/** Rebuilds an error that the other end sent. A code that is not one of skein's becomes ERR_SKEIN_REMOTE. */
 export function errorFromWire(code: string, message: string, detail: unknown, method: string): SkeinError {
   const text = message.slice(0, messageMaxChars)
   if (!codeForm.test(code)) return new SkeinError('ERR_SKEIN_REMOTE', text, { method })

@@ -1,12 +1,13 @@
 import { unreachable } from '../../base/assert.js'
 import { badMessage, channels, decode, encodeLent, natural, string, type ValueCounter } from '../../base/wire/index.js'
 
-/** What is asked for: one answer, a stream of items, or one answer to a stream of chunks. */
+/** The kind of call: `call` has one response, `stream` returns a stream of items, and `up` uploads chunks and has one response. */
 export type CallMode = 'call' | 'stream' | 'up'
 
 /**
- * The RPC messages of a link. The caller picks the id: even for the dialler and odd for the acceptor, so ids never collide. Items
- * flow from callee to caller in a `stream` and from caller to callee in an `up`. Credit flows the opposite way.
+ * The RPC messages on a connection between peers. The caller picks the id: even for the end that connected and odd for the end
+ * that accepted, so ids never collide. Items flow from callee to caller in a `stream`, and from caller to callee in an `up`.
+ * Flow-control credit goes the opposite way.
  */
 export type RpcMessage =
   | {
@@ -29,7 +30,7 @@ const types = ['call', 'result', 'error', 'cancel', 'item', 'credit', 'end'] as 
 const modes = ['call', 'stream', 'up'] as const
 const methodMaxChars = 100
 
-/** The result is lent: see `encodeLent`. */
+/** Encodes a message as MessagePack. The result is a view of a reused buffer, so the caller must copy it at once. */
 export function encodeRpc(message: RpcMessage): Uint8Array {
   return encodeLent([types.indexOf(message.type), message.id, ...fieldsOf(message)])
 }

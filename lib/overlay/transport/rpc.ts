@@ -1,3 +1,8 @@
+/**
+ * Bidirectional RPC over one link (an authenticated connection between peers), with deadlines, cancellation, and flow-controlled
+ * streams and uploads. A stream's `inlet` is its reading end and its `outlet` its writing end. Calls are grouped by kind into
+ * lanes, each with its own concurrency limit.
+ */
 import { SkeinBug, unreachable } from '../../base/assert.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
@@ -55,7 +60,7 @@ export interface RpcContext {
   readonly binding: Uint8Array
   /** Fires when the caller gives up, or the link goes down. */
   readonly signal: AbortSignal
-  /** Milliseconds the caller waits, from when the call arrived; undefined when it does not say. */
+  /** Milliseconds that the caller waits, from when the call arrived. Undefined if it has no deadline. */
   readonly deadlineMs: number | undefined
   /** The chunks of a `streamUp`, or empty for other calls. Reading slowly applies backpressure. */
   readonly chunks: AsyncIterable<Uint8Array>
@@ -141,7 +146,10 @@ class CallContext implements RpcContext {
   }
 }
 
-/** Limit on the values in one message, which are decoded before the method is known. A newcomer needs only a short request. */
+/**
+ * Limit on the values in one message, which are decoded before the method is known. A newcomer, which has no certificate yet,
+ * needs only a short request.
+ */
 function valuesMaxOf(role: LinkRole): number | undefined {
   if (role === 'manager') return undefined
   return role === 'newcomer' ? 2_000 : 1_000_000
@@ -234,7 +242,7 @@ export class Rpc {
     const { id } = message
     switch (message.type) {
       case 'call':
-        // Managers are trusted with what they pass on.
+        // Managers are trusted, so the calls that they forward are not charged for their decoded values.
         this.#serve(message, role === 'manager' ? bytes.length : bytes.length + valueBytes * counter.values, channel)
         break
       case 'result':

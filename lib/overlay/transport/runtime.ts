@@ -3,8 +3,9 @@ import { SkeinError } from '../../base/errors.js'
 import { runtimeName } from '../../base/runtime-name.js'
 
 /**
- * Refuses a JavaScript runtime that cannot bind a link's proofs to its TLS connection (RFC 9266). Deno is one: its first link
- * would end the process. Links without the binding could be relayed by a third party, so there is no fallback.
+ * Refuses a JavaScript runtime without TLS channel binding (RFC 9266), which ties a peer's authentication proofs to its
+ * connection. Deno is one: its first connection would crash the process. Without the binding a third party could relay a
+ * connection, so there is no fallback.
  */
 export function checkRuntime(socket: object = TLSSocket.prototype, versions: NodeJS.Dict<string> = process.versions): void {
   if ('exportKeyingMaterial' in socket) return

@@ -19,8 +19,9 @@ const dialMs = 1_500
 const leastMs = 500
 
 /**
- * Replaces links that are stuck in TCP's exponential backoff. After a four-second outage a link may stay silent for four more.
- * When a caller reports no response, a new link is dialled and takes over unless the old link responds first.
+ * Replaces connections to peers (links) that are stuck in TCP's exponential backoff. After a four-second outage a link may
+ * deliver nothing for four more. When a caller reports no response, a new link is opened and takes over unless the old one
+ * responds first.
  */
 export class StuckLinks {
   readonly #deps: StuckLinksDeps

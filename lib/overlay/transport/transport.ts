@@ -5,7 +5,7 @@ import type { Credentials } from '../../protocol/security/index.js'
 /**
  * What a closed connection or failed dial reveals about the remote process.
  *
- * - `connectionRefused`: the host reports that the port is closed. The process is probably dead.
+ * - `refused`: the host reports that the port is closed. The process is probably dead.
  * - `reset`: the connection broke. The process probably died.
  * - `closed`: one end closed gracefully.
  * - `silent`: a timeout. The process may be paused, partitioned or on a dead host, so this is no evidence of death.
@@ -22,7 +22,7 @@ export interface ConnectionEnd {
 /** A connection's callbacks. Never called before `Connection.open`, and never after `closed`. */
 export interface ConnectionUser {
   message(bytes: Uint8Array): void
-  /** Bytes have left: there is room for more. */
+  /** Called when buffered bytes have been sent, so that more can be written. */
   drained(): void
   /** Called once, after all other callbacks. */
   closed(end: ConnectionEnd): void
@@ -34,7 +34,7 @@ export interface Connection {
   readonly remote: string
   /** The peer's certificate in DER, if it sent one. The peer holds its key, but the caller must check whether it is trusted. */
   readonly certificate: Uint8Array | undefined
-  /** DER of the certificate that this end showed; undefined when it showed none. */
+  /** The certificate that this end presented, in DER. Undefined if it presented none. */
   readonly shown: Uint8Array | undefined
   /** The TLS server name that the dialler asked for. Only the holder of an access key needs it to be known. */
   readonly serverName?: string | undefined
@@ -69,7 +69,10 @@ export interface Listener {
   close(): Promise<void>
 }
 
-/** The network under the links. The WebSocket and in-memory implementations both pass `lib/lab/testing/transport-suite`. */
+/**
+ * Opens and accepts the connections between peers. The WebSocket and in-memory implementations both pass
+ * `lib/lab/testing/transport-suite`.
+ */
 export interface Transport {
   /**
    * @param credentials read at the time of the dial.
@@ -121,7 +124,7 @@ const localFaults = new Set([
   'EAI_AGAIN',
 ])
 
-/** What a failed dial says about the other end, from the system's error code somewhere in its causes. */
+/** Classifies a failed dial by the system error code in its chain of causes. */
 export function evidenceOf(error: unknown): Evidence {
   const code = systemCode(error)
   if (code === undefined) return 'closed'

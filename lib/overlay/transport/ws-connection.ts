@@ -8,7 +8,10 @@ import type { Connection, ConnectionEnd, ConnectionUser } from './transport.js'
 /** Label of the keying material that binds proofs to a connection (RFC 9266 §2). */
 const bindingLabel = 'EXPORTER-Channel-Binding'
 
-/** An upgraded socket. */
+/**
+ * Adapts an open WebSocket over TLS to the `Connection` interface that peers communicate through. It exposes the certificates and
+ * the channel binding, and batches bursts of small messages into one write.
+ */
 export class WsConnection implements Connection {
   readonly remote: string
   readonly certificate: Uint8Array | undefined
@@ -63,7 +66,8 @@ export class WsConnection implements Connection {
 
   cork(): void {
     if (this.#corks++ === 0) realTimers.nextTick(this.#uncork)
-    // A lone message leaves at once, so that the other end works meanwhile. The previous tick predicts whether more will follow.
+    // A single message is sent at once, so that the other end can start on it. The previous tick predicts whether more will
+    // follow.
     if ((this.#wasBurst || this.#corks > 1) && this.#tls.writableCorked === 0) this.#tls.cork()
   }
 

@@ -27,9 +27,9 @@ export interface WsTransportOptions {
 }
 
 /**
- * WebSocket over mutual TLS 1.3. TLS proves only that each end holds its certificate's key. The link handshake checks trust,
- * because it can explain a refusal. A dialler must send a server name that only the cluster knows. Other clients get no
- * certificate and learn only that the port speaks TLS.
+ * The default transport between peers: WebSocket over mutual TLS 1.3. TLS proves only that each end holds its certificate's key.
+ * skein's own handshake then checks trust, because it can explain a refusal. The connecting end must send a server name (SNI)
+ * that only the cluster knows. Other clients get no certificate and learn only that the port speaks TLS.
  */
 export class WsTransport implements Transport {
   readonly #options: Required<WsTransportOptions>
@@ -163,6 +163,7 @@ class WsListener implements Listener {
     return this.#closing
   }
 
+  /** Sets a callback that sees the first bytes of each new socket, and may take the socket over before TLS begins. */
   divert(diversion: Diversion | undefined): void {
     this.#diversion = diversion
   }

@@ -1,8 +1,10 @@
 /**
- * raft/autopilot: automatic membership management. A pure planner over the leader's view, and a small runner for its steps.
+ * Automatic Raft membership management, which runs on the leader. It maintains the desired number of voters by promoting learners
+ * that have caught up, removing dead voters once they are replaced, and demoting surplus ones. A pure planner chooses one change
+ * at a time, and a small runner proposes it.
+ * Source: Ongaro 2014 §4.2; dead and stable servers as in hashicorp's raft-autopilot.
  *
  * May import: base, raft/core. Must never know: logs, frames, how a change is proposed, anything about members but their ids.
- * Source: Ongaro 2014 §4.2; dead and stable servers as in hashicorp's raft-autopilot.
  * @module
  */
 export { Autopilot } from './autopilot.js'

@@ -1,4 +1,7 @@
-/** Plans the next safe step towards the desired number of live voters, or explains why there is none. Pure. */
+/**
+ * The Raft autopilot's planner, which runs on the leader. It plans the next safe membership change towards the desired number of
+ * live voters, or explains why there is none. A learner is a member that receives the log without voting. Pure.
+ */
 import type { ConfState, RaftId } from '../core/index.js'
 import type { ResolvedAutopilotOptions } from './options.js'
 

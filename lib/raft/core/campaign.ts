@@ -1,3 +1,7 @@
+/**
+ * Starts Raft elections: decides whether this peer may become a candidate, and sends its vote requests. "Thesis" refers to
+ * Ongaro's 2014 dissertation on Raft.
+ */
 import { isConfChange } from './conf-change.js'
 import { type Message, makeMessage } from './messages.js'
 import type { Server } from './server.js'
@@ -16,10 +20,11 @@ export function isTransferVote(m: Message): boolean {
   return m.context?.length === TRANSFER_CONTEXT.length && m.context.every((byte, at) => byte === TRANSFER_CONTEXT[at])
 }
 
-/** Campaigns, if this peer may. */
+/** Starts an election, if this peer may. The name is etcd's, after `MsgHup`. */
 export function hup(raft: Server, kind: CampaignKind): void {
   if (raft.state === 'StateLeader' || !raft.promotable || hasUnappliedConfChange(raft)) return
-  // The leader's lease may rely on our vote promise. Only a transfer requested by that leader overrides the promise.
+  // `isBound` means that this peer has promised the leader not to vote for a while, and the leader's lease may rely on that. Only
+  // a transfer requested by that leader overrides the promise.
   if (kind !== 'transfer' && raft.isBound) return
   campaign(raft, kind)
 }

@@ -1,3 +1,7 @@
+/**
+ * The Raft candidate role: counts the votes of an election, and returns to follower if another peer wins. A pre-candidate first
+ * tests whether it would win, without raising its term. Message names follow etcd/raft.
+ */
 import { campaign, hasUnappliedConfChange } from './campaign.js'
 import { proposalDropped } from './errors.js'
 import { handleAppend, handleHeartbeat, handleSnapshot } from './follower.js'

@@ -1,3 +1,8 @@
+/**
+ * Encodes, decodes and classifies the Raft log entries that change membership. In a change, `v` adds a voter, `l` adds a learner,
+ * `r` removes a member and `u` updates one. A joint configuration is the transitional state in which decisions need a majority of
+ * both the old and the new voters.
+ */
 import { SkeinError } from '../../base/errors.js'
 import type { ConfChange, ConfChangeSingle, Entry, EntryType, RaftId } from './state.js'
 

@@ -1,3 +1,4 @@
+/** Measures Raft log entries, for the size limits of messages and batches. */
 import type { Entry } from './state.js'
 
 /** Approximate encoded size of an entry's type, term and index, on the wire and in the log. */

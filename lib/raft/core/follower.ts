@@ -1,3 +1,7 @@
+/**
+ * The Raft follower role: accepts the leader's entries, heartbeats and snapshots, and forwards proposals and reads to it. Message
+ * names follow etcd/raft, and "thesis" refers to Ongaro's 2014 dissertation.
+ */
 import { hup } from './campaign.js'
 import { otherHistory, proposalDropped } from './errors.js'
 import type { RaftLog } from './log.js'
@@ -87,6 +91,10 @@ function rejectOtherEntry(log: RaftLog, index: number, term: number): void {
   if (ours !== undefined && ours !== term) throw otherHistory({ index, ours, theirs: term })
 }
 
+/**
+ * The response's `index` carries the vote promise: for how long this peer will not vote for another. The leader's lease relies on
+ * it.
+ */
 export function handleHeartbeat(raft: Server, m: Message): void {
   raft.log.commitTo(m.commit)
   raft.ticksSincePromise = 0

@@ -1,9 +1,10 @@
 /**
- * raft/core: decides. Turns ticks, messages and proposals into what is to be written, sent and applied.
- * Published as `skein/raft/core`, which also runs in browsers: use no module or global of Node here.
+ * The Raft algorithm as a synchronous state machine without I/O, so that it can be tested deterministically. It turns ticks,
+ * messages and proposals into what the caller must write, send and apply. Published as `skein/raft/core`, which also runs in
+ * browsers, so do not use Node's modules or globals here.
+ * Source: Ongaro 2014 §3, §4, §5.1, §6.2, §6.4, §9.6; message flow and flow control after etcd/raft.
  *
  * May import: base. Must never know: sockets, disks, timers, promises, encodings of messages, what the entries mean.
- * Source: Ongaro 2014 §3, §4, §5.1, §6.2, §6.4, §9.6; message flow and flow control after etcd/raft.
  * @module
  */
 export { decodeConfChange, encodeConfChange, isConfChange } from './conf-change.js'

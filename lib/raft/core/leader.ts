@@ -1,3 +1,10 @@
+/**
+ * The Raft leader role: appends proposals, handles the followers' responses and advances the commit index. Message names follow
+ * etcd/raft, and "thesis" refers to Ongaro's 2014 dissertation.
+ *
+ * A follower is in `StateProbe` while the leader searches for where their logs match, in `StateReplicate` while entries are
+ * streamed to it, and in `StateSnapshot` while it is sent a snapshot.
+ */
 import { assert } from '../../base/assert.js'
 import { decodeConfChange, isConfChange } from './conf-change.js'
 import { payloadSizeBytes } from './entries.js'

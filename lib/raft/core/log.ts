@@ -1,3 +1,7 @@
+/**
+ * The Raft log as the core sees it, with its commit and apply positions. Stable entries are those that storage has confirmed as
+ * durable; unstable entries are still only in memory. "Thesis" refers to Ongaro's 2014 dissertation on Raft.
+ */
 import { assert } from '../../base/assert.js'
 import { entriesSizeBytes, limitSize } from './entries.js'
 import type { Entry, Snapshot, Storage } from './state.js'

@@ -1,3 +1,8 @@
+/**
+ * Raft membership: computes the configuration (the sets of voters and learners) that a change produces, and tracks each member's
+ * replication progress and vote. Changing several voters at once passes through a joint configuration, in which decisions need a
+ * majority of both the old and the new voters.
+ */
 import { planConfChange } from './conf-change.js'
 import { RaftError } from './errors.js'
 import { type InflightLimits, Progress } from './progress.js'
@@ -163,7 +168,7 @@ class Draft {
   }
 }
 
-/** The configuration in force, what the leader knows of each member, and the votes of the present election. */
+/** The active configuration, each member's replication progress, and the votes of the current election. */
 export class Tracker implements Acknowledged {
   readonly #limits: InflightLimits
   #conf: ConfState = EMPTY_CONF

@@ -1,3 +1,7 @@
+/**
+ * The messages of the Raft core. They travel between peers, or locally between the core and its "storage threads", which are the
+ * caller's queues for writing the log and applying entries.
+ */
 import { APPEND_THREAD, APPLY_THREAD, type Entry, type RaftId, type Snapshot } from './state.js'
 
 /** Message names as in etcd-io/raft. Local messages never cross the network. */

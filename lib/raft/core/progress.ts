@@ -1,3 +1,7 @@
+/**
+ * The Raft leader's replication state for each follower: how much of the log it has, what to send next, and the flow control that
+ * limits unacknowledged appends.
+ */
 import { assert } from '../../base/assert.js'
 import type { RaftId } from './state.js'
 

@@ -1,3 +1,4 @@
+/** Raft's quorum arithmetic: whether an election is won, and which log index a majority of voters has acknowledged. */
 import type { RaftId } from './state.js'
 
 export type VoteResult = 'VotePending' | 'VoteLost' | 'VoteWon'

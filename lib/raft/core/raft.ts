@@ -41,7 +41,10 @@ export class Raft implements Server {
   electionElapsed = 0
   heartbeatElapsed = 0
   randomizedElectionTimeout = 0
-  /** Ticks since the last heartbeat response. Starts at 0 because this peer may have responded just before a restart. */
+  /**
+   * Ticks since this peer last responded to a heartbeat, which renews its vote promise (see `isBound`). Starts at 0 because it
+   * may have responded just before a restart.
+   */
   ticksSincePromise = 0
 
   /** Leader: the target of the leadership transfer in progress. */

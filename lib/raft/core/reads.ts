@@ -1,3 +1,8 @@
+/**
+ * Linearizable reads on the Raft leader, by the ReadIndex method (Ongaro 2014 §6.4). The leader notes its commit index, confirms
+ * with a round of heartbeats that it still leads, and returns that index. The requester may read once it has applied the index. A
+ * "position" numbers the waiting reads; heartbeats carry the latest one, and responses echo it.
+ */
 import { type Message, makeMessage } from './messages.js'
 import { broadcastHeartbeat } from './replication.js'
 import type { Server } from './server.js'

@@ -1,3 +1,7 @@
+/**
+ * Activates a new Raft configuration (the sets of voters and learners) when a membership change is applied or a snapshot is
+ * restored.
+ */
 import { changeConf } from './membership.js'
 import { broadcastAppend, sendEntries } from './replication.js'
 import type { Server } from './server.js'

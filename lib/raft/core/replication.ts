@@ -1,3 +1,7 @@
+/**
+ * The messages that a Raft leader sends to its followers: log entries, heartbeats, and a snapshot if the entries that a follower
+ * needs have been compacted.
+ */
 import { payloadSizeBytes } from './entries.js'
 import { isRaftError } from './errors.js'
 import type { Progress } from './progress.js'

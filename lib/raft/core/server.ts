@@ -21,17 +21,18 @@ export interface Server {
   lead: RaftId
   readonly readStates: ReadState[]
   electionElapsed: number
+  /** Ticks since this peer last responded to a heartbeat, which renews its promise not to vote for another leader. */
   ticksSincePromise: number
   restoredIndex: number
 
-  // --- of a leader
+  // --- leader state
   leadTransferee: RaftId
   pendingConfIndex: number
   uncommittedBytes: number
   readonly reads: ReadQueue
   readonly lease: Lease
 
-  // --- questions
+  // --- queries. `isBound`: a promise not to vote or campaign is in force. `promotable`: this peer may campaign.
   readonly isBound: boolean
   readonly promotable: boolean
   committedInCurrentTerm(): boolean

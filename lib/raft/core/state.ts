@@ -1,3 +1,5 @@
+/** The basic data types of the Raft core, named as in etcd/raft. "Thesis" refers to Ongaro's 2014 dissertation on Raft. */
+
 /** A raft id: a random integer from 1 to 2^48 - 1, never reused (thesis §4.4: a server that lost its log is a new server). */
 export type RaftId = number
 

@@ -1,3 +1,7 @@
+/**
+ * Raft leadership transfer, on the leader. `MsgTimeoutNow` tells the chosen follower to start an election at once. Sending it
+ * ends the leader's read lease, because the others may then vote for that follower.
+ */
 import type { Progress } from './progress.js'
 import { sendAppend } from './replication.js'
 import type { Server } from './server.js'

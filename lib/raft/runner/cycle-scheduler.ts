@@ -1,6 +1,9 @@
 import { realTimers } from '../../base/timers.js'
 
-/** Schedules the runner's next cycle. Requests before that cycle share it. */
+/**
+ * Schedules the Raft runner's next cycle, in which it carries out the core's pending writes, sends and applies. All requests made
+ * before that cycle share it.
+ */
 export class CycleScheduler {
   readonly #take: () => void
   #immediate: NodeJS.Immediate | undefined
@@ -9,7 +12,7 @@ export class CycleScheduler {
     this.#take = take
   }
 
-  /** After the poll phase, so that messages from several sockets share frames, writes and syncs. */
+  /** Runs a cycle after the event loop's poll phase, so that messages from several sockets share frames, writes and syncs. */
   afterPoll(): void {
     this.#immediate ??= realTimers.setImmediate(this.#takeAfterPoll)
   }

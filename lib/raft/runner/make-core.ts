@@ -2,8 +2,9 @@ import { type MemoryStorage, RawNode } from '../core/index.js'
 import type { ResolvedRunnerOptions } from './options.js'
 
 /**
- * The minimum duration of `electionTicks` ticks. One period is deducted because the first tick may fire immediately. Another is
- * deducted because a busy event loop can make one tick late and the next on time (see Ticker).
+ * For how long a follower promises not to vote for another leader, which lease reads rely on. It is the minimum duration of
+ * `electionTicks` ticks. One period is deducted because the first tick may fire immediately. Another is deducted because a busy
+ * event loop can make one tick late and the next on time (see Ticker).
  */
 function promiseMs({ electionTicks, tickMs }: ResolvedRunnerOptions): number {
   return (electionTicks - 2) * tickMs

@@ -178,7 +178,7 @@ export class RunnerCounts {
     this.learnersPromoted += before.learners.filter((id) => after.voters.includes(id)).length
   }
 
-  /** A single voter campaigns and wins in one step. */
+  /** Counts a change of role. A sole voter campaigns and wins in one step, so any change from follower counts as a campaign. */
   nowIs(state: BasicStatus['raftState']): void {
     const was = this.#raftState
     if (was === state) return

@@ -45,8 +45,8 @@ export interface RaftRunnerOptions {
    */
   readonly snapshotEveryEntries?: number | undefined
   /**
-   * Fewer entries that suffice for a snapshot once the last one is 2 s old, or 2 s for each MiB. This shortens the replay at the next start, and
-   * takes at most 2% of a peer's time. Default: none.
+   * A lower entry count that triggers a snapshot once the last one is 2 s old, or 2 s for each MiB of state. This shortens the
+   * replay at the next start, and takes at most 2% of a peer's time. Default: none.
    */
   readonly snapshotEarlyEntries?: number | undefined
   /** Bytes of entries applied between snapshots, if that comes first. Default 64 MiB. */
@@ -155,7 +155,6 @@ function part(options: object, name: keyof typeof parts, methods: readonly strin
   if (missing !== undefined) throw unexpectedOption(name, got, `an object with a function ${missing}`)
 }
 
-/** An option given as undefined is an option not given. */
 function checkInteger(options: object, name: keyof RaftRunnerOptions, from: number, to: number): void {
   const got: unknown = (options as Readonly<Record<string, unknown>>)[name]
   if (typeof got === 'number' && Number.isSafeInteger(got) && got >= from && got <= to) return

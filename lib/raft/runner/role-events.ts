@@ -23,7 +23,7 @@ export function roleOf({ raftState }: Pick<BasicStatus, 'raftState'>): RaftRole 
   return roles[raftState]
 }
 
-/** The app may edit what it gets. */
+/** A deep copy, because the app may modify the configuration that it receives. */
 export function copyConf({ voters, votersOutgoing, learners, learnersNext, autoLeave }: ConfState): ConfState {
   return {
     voters: [...voters],
@@ -34,7 +34,7 @@ export function copyConf({ voters, votersOutgoing, learners, learnersNext, autoL
   }
 }
 
-/** Delivers events to listeners in order. A listener's exception propagates to the caller. */
+/** Delivers a Raft member's role and membership events to listeners in order. A listener's exception propagates to the caller. */
 export class RaftEvents {
   readonly #id: RaftId
   readonly #roles = new RoleChanges()

@@ -65,7 +65,7 @@ export function runnerStatusOf(
 
 /**
  * When each peer's last message arrived. Milliseconds are for display, and ticks decide reachability. No ticks pass while this
- * process is stalled, so a stall does not make other peers look silent.
+ * process is stalled, so a stall does not make other peers appear unresponsive.
  */
 export class LastContacts {
   readonly #lastContact = new Map<RaftId, { readonly atMs: number; readonly atTick: number }>()

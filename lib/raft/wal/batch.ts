@@ -1,4 +1,7 @@
-/** The contents of one log write, and their encoding. */
+/**
+ * The contents of one write to Raft's write-ahead log, and their MessagePack encoding. The log consists of segment files, and
+ * each full segment ends with a "seal" record.
+ */
 import { badMessage } from '../../base/wire/index.js'
 import type { ConfState, Entry, HardState } from '../core/state.js'
 import { confStateMaxBytes, entriesMaxBytes, packConfState, packEntries, unpackConfState, unpackEntries } from './entry-codec.js'
@@ -30,7 +33,7 @@ export interface WalBatch {
   readonly hardState?: HardState
 }
 
-/** A record's payload: batches, or the seal that says a next segment exists. */
+/** A record's payload: batches, or the seal, which shows that a next segment exists. */
 export type RecordBody = { readonly type: 'batches'; readonly batches: readonly WalBatch[] } | { readonly type: 'seal' }
 
 const batchesTag = 1

@@ -79,7 +79,11 @@ function packEntry(packer: Packer, { type, term, index, data }: Entry): void {
   else packer.bytes(data)
 }
 
-/** Entries whose indexes follow one another and whose terms never fall; their data are views. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
+/**
+ * Decodes entries, and checks that their indexes are consecutive and their terms never decrease. Their data are views into the
+ * input.
+ * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE
+ */
 export function unpackEntries(reader: Unpacker): readonly Entry[] {
   const count = reader.list()
   const start = reader.at

@@ -1,8 +1,10 @@
 /**
- * raft/wal: durable storage for one raft peer's entries, term, vote, commit index and snapshots.
+ * Raft's write-ahead log and snapshot files. They store one peer's entries, term, vote and commit index durably, so that a
+ * restarted peer still has everything that it acknowledged. The log consists of checksummed records in segment files. At startup,
+ * an incomplete last write is truncated, and other damage is reported as corruption.
+ * Source: Ongaro 2014 §3.8, §5, §11.7.3; torn-write rules after etcd's WAL; one batch in flight after raft-wal.
  *
  * May import: base, wire, storage, raft/core. Must never know: peers, elections, what the entries mean.
- * Source: Ongaro 2014 §3.8, §5, §11.7.3; torn-write rules after etcd's WAL; one batch in flight after raft-wal.
  * @module
  */
 export type { SnapshotMark, SnapshotMeta, WalBatch } from './batch.js'

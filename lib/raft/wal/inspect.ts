@@ -1,4 +1,7 @@
-/** Inspects a raft directory read-only, reporting each file's contents, any damage and the data lost. */
+/**
+ * Inspects a Raft directory without changing it, and reports each file's contents, any damage and the data lost. The log is a
+ * numbered series of segment files. Each segment but the last ends with a "seal" record, which shows that another follows.
+ */
 import { constants } from 'node:fs'
 import { access, open, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -32,7 +35,7 @@ export interface SegmentReport {
   /** The first and last entry in this file; undefined if it has none. */
   readonly first: SnapshotId | undefined
   readonly last: SnapshotId | undefined
-  /** Header and good records, without the zeros written ahead. */
+  /** The size of the header and the valid records, without the preallocated zeros. */
   readonly sizeBytes: number
   /** `torn`: the last write was incomplete and never acknowledged. The next start truncates it. */
   readonly tail: 'clean' | 'sealed' | 'torn' | 'damaged'

@@ -74,7 +74,7 @@ class MemoryFile implements WalFile {
   }
 
   async sync(): Promise<void> {
-    // See the class.
+    // There is no disk to sync to.
   }
 
   async close(): Promise<void> {

@@ -1,4 +1,7 @@
-/** Combines one peer's log and snapshots, and orders the writes between them. */
+/**
+ * Combines one Raft peer's write-ahead log and snapshot files, and orders the writes between them. A snapshot file is made
+ * durable first, and takes effect only when a record in the log (its "mark") refers to it.
+ */
 import { join } from 'node:path'
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
@@ -11,7 +14,7 @@ import type { SnapshotDigest, SnapshotId, SnapshotReader } from './snapshot-read
 import { SnapshotStore } from './snapshots.js'
 import { Wal, type WalMetrics, type WalOptions } from './wal.js'
 
-/** The settings of the write-ahead log, and how many snapshots stay beside it. */
+/** The settings of the write-ahead log, and how many snapshots are kept. */
 export interface RaftDiskOptions extends WalOptions {
   /** How many finished snapshots stay. Default 2. */
   readonly keepSnapshots?: number | undefined
@@ -90,7 +93,11 @@ export class RaftDisk {
     await this.#wal.append(batches)
   }
 
-  /** Stores a snapshot's contents; it counts only once the log has its mark. @throws {SkeinError} ERR_SKEIN_STORAGE */
+  /**
+   * Stores a snapshot's contents, and resolves with its size in bytes. The snapshot takes effect only once a log record refers to
+   * it.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE
+   */
   async saveSnapshot(meta: SnapshotMeta, chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {
     // Snapshots next to an empty log indicate a lost log. Initialise the log first, so that a new peer does not look corrupt.
     await this.#wal.begin()
@@ -140,7 +147,10 @@ export class RaftDisk {
     return this.#snapshots.read(id)
   }
 
-  /** Frees the space of what the newest durable mark covers. @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED */
+  /**
+   * Deletes the log segments and old snapshots that the current snapshot makes unnecessary.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED
+   */
   async release(): Promise<void> {
     const current = this.#wal.snapshot
     if (current === undefined) return

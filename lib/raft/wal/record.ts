@@ -30,7 +30,7 @@ export type SegmentTail =
   | { readonly state: 'clean'; readonly offset: number }
   /** A write that was cut short; never acknowledged. */
   | { readonly state: 'torn'; readonly offset: number; readonly reason: string }
-  /** Damage to what was acknowledged. */
+  /** Damage to data that may have been acknowledged. */
   | { readonly state: 'corrupt'; readonly offset: number; readonly reason: string }
 
 export interface SegmentScan {

@@ -1,6 +1,7 @@
 /**
- * Reads and verifies all log segments, and repairs a torn write at the end. Any other damage is refused, because a peer that
- * loses acknowledged state violates Raft's safety (thesis §3.8).
+ * Reads and verifies Raft's write-ahead log at startup, and truncates an incomplete ("torn") last write. Any other damage is
+ * refused, because a peer that loses acknowledged state violates Raft's safety (Ongaro 2014 §3.8). The log is a numbered series
+ * of segment files; each but the last ends with a "seal" record.
  */
 import { join } from 'node:path'
 import { isError, messageOf, SkeinError } from '../../base/errors.js'

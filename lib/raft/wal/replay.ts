@@ -1,4 +1,8 @@
-/** Replays batches into the log's contents, and validates batches before they are written. Pure. */
+/**
+ * Rebuilds a Raft peer's state from the batches in its write-ahead log, and validates new batches before they are written. The
+ * hard state is the term, vote and commit index. A snapshot mark records that a snapshot took effect: `taken` locally, or
+ * `installed` from the leader. Pure.
+ */
 import { assert } from '../../base/assert.js'
 import type { Entry, HardState } from '../core/state.js'
 import type { SnapshotMark, WalBatch } from './batch.js'
@@ -69,7 +73,10 @@ export class WalHead {
   snapshot: SnapshotMark | undefined
   lastIndex = 0
 
-  /** Asserts that the batch may follow what is there, then takes it in. @throws {SkeinBug} */
+  /**
+   * Asserts that the batch may follow the current state, and updates the state with it.
+   * @throws {SkeinBug}
+   */
   advance({ snapshot, entries = [], hardState }: WalBatch): void {
     if (snapshot !== undefined) {
       assert(snapshot.index >= (this.snapshot?.index ?? 0), 'snapshots only move forward')

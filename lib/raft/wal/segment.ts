@@ -1,6 +1,6 @@
 /**
- * One file of the log: a header, then records, then zeros written ahead (a sync that allocates no blocks is a
- * faster sync). Each header continues the checksum chain of the segment before it.
+ * One file of Raft's write-ahead log: a header, then records, then preallocated zeros. The zeros make syncs faster, because they
+ * need not allocate blocks. Each header continues the checksum chain of the previous segment.
  */
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
@@ -102,7 +102,7 @@ export class WalSegment {
     this.#crc = at.crc
   }
 
-  /** Header and records, without the zeros ahead. */
+  /** The size of the header and records, without the preallocated zeros. */
   get sizeBytes(): number {
     return this.#sizeBytes
   }

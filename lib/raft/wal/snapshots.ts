@@ -201,7 +201,7 @@ export class SnapshotStore {
     await this.#dropPartials((one) => one.index <= current.index)
   }
 
-  /** Removes snapshots that were never marked in the log, and superseded partial files. */
+  /** Removes snapshots newer than the last one that the log refers to ("marks"), and superseded partial files. */
   async dropUnmarked(newestMarked: SnapshotId | undefined): Promise<void> {
     await this.#remove(this.#found.filter((id) => newestMarked === undefined || byAge(id, newestMarked) > 0))
     const newest = this.#partials.toSorted(byAge).at(-1)

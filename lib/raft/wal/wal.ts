@@ -1,3 +1,7 @@
+/**
+ * Raft's write-ahead log. Each append is one checksummed record in the newest segment file. A full segment ends with a "seal"
+ * record, and is deleted once a snapshot covers its entries. A snapshot "mark" is the record that makes a snapshot file current.
+ */
 import { assert, SkeinBug } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import type { RequiredDefined } from '../../base/required-defined.js'

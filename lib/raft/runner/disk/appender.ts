@@ -1,3 +1,7 @@
+/**
+ * Carries out the Raft core's disk writes on every member. The hard state is the term, vote and commit index. A "mark" is the log
+ * record that makes a snapshot file the current snapshot.
+ */
 import { assert } from '../../../base/assert.js'
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
@@ -82,7 +86,10 @@ export class Appender {
     this.#pushed = undefined
   }
 
-  /** A new commit index needs no job if nothing waits before it or for it. The next write includes it. */
+  /**
+   * True if the message only raises the commit index, and nothing waits before it or for it. It then needs no job, because the
+   * next write includes it.
+   */
   #isLoneCommit({ term, vote, entries, snapshot, responses }: Message): boolean {
     const isIdle = !this.#busy && !this.#stopped && this.#queue.length === 0
     const isSameVote = term === this.#durable.term && vote === this.#durable.vote

@@ -72,8 +72,8 @@ export interface FoundLog {
 }
 
 /**
- * Restores the snapshot if the machine is older. If the machine has a `reachedIndex`, also applies the committed entries. Rejects
- * a machine that is ahead of the log.
+ * Restores the snapshot if the state machine is older. A machine that lives in memory may have a `reachedIndex`, which it had
+ * applied before the restart; the committed entries are then applied too. Rejects a machine that is ahead of the log.
  * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_STORAGE, or what the machine's `restore` and `apply` throw
  */
 export async function alignMachine(

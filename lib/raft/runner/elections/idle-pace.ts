@@ -22,9 +22,9 @@ interface Parts {
 }
 
 /**
- * Lets an idle member sleep through ticks. The leader sends one heartbeat for several ticks. Each heartbeat puts a follower's
- * timer off until after the next one is due, so that timer fires only if the leader is late. Ticks that were slept through still
- * count, which leaves the election timeout as it is.
+ * Reduces timer wake-ups while a Raft group is idle, by letting a member sleep ("rest") through ticks. The leader sends one
+ * heartbeat for several ticks. Each heartbeat postpones a follower's timer until after the next one is due, so that timer fires
+ * only if the leader is late. Ticks that were slept through still count, so the election timeout is unchanged.
  */
 export class IdlePace {
   /** Ticks between two heartbeats of an idle leader. At least three heartbeats fit in an election timeout. */

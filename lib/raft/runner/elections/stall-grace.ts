@@ -5,16 +5,20 @@ const rememberedTimeouts = 10
 /** The extra wait for a leader that has stalled, in election timeouts. */
 const graceTimeouts = 2
 
-/** A leader that has stepped down still sends vote requests. Waiting for it on their account would prevent every election. */
+/**
+ * True for messages that only an active leader sends. One that has stepped down still sends vote requests, and extending the
+ * timeout for those would prevent every election.
+ */
 export function provesLeadership({ type }: Message): boolean {
   return type === 'MsgHeartbeat' || type === 'MsgApp'
 }
 
 /**
- * Extends a follower's election timeout while its leader is slow but alive. Under a CPU quota, a garbage collection can stop a
- * leader for a second, and an election would only add load. Shorter stalls come first, and announce that. Pure.
+ * Extends a Raft follower's election timeout while its leader is slow but alive. Under a CPU quota, a garbage collection can stop
+ * a leader for a second, and an election would only add load. Shorter stalls come first, so the extension applies for a while
+ * after one. Pure.
  *
- * A leader that was punctual, or whose process is known to be dead, is replaced as quickly as ever.
+ * A leader that has not stalled recently, or whose process is known to be dead, is replaced without extra delay.
  */
 export class StallGrace {
   readonly #electionTicks: number

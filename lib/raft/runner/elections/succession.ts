@@ -4,7 +4,10 @@ import { type RaftId, Succession, type SuccessionCore } from '../../core/index.j
 /** Delay between the campaigns of voters that saw the leader die. Campaigning simultaneously would split the vote. */
 const staggerMs = 40
 
-/** The timer for fast failover. The decisions are made in core/succession.ts. */
+/**
+ * The timer for fast failover. When the Raft leader's process is known to be dead, the voters campaign one after another without
+ * waiting for an election timeout. `core/succession.ts` decides this peer's place in that order.
+ */
 export class SuccessionTimer {
   readonly #succession: Succession
   readonly #clock: Clock

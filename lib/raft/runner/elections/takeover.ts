@@ -14,7 +14,10 @@ export interface TakeoverWatch {
   readonly over: Promise<never>
 }
 
-/** Resolves once `to` is known to lead. @throws {SkeinError} ERR_SKEIN_TIMEOUT */
+/**
+ * Waits for a Raft leadership transfer, and resolves once `to` is known to lead.
+ * @throws {SkeinError} ERR_SKEIN_TIMEOUT
+ */
 export async function waitForTakeover({ to, timeoutMs, clock, observe, over }: TakeoverWatch): Promise<void> {
   const { promise, resolve, reject } = deferred()
   const forget = observe((event) => {

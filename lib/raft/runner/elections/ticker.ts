@@ -14,7 +14,7 @@ export class Ticker {
   readonly #tick: (ticks: number) => void
   #cancel: (() => void) | undefined
   #lastMs = 0
-  /** The ticks that the running timer stands for. More than one during a rest. */
+  /** The number of ticks that the running timer covers. More than one while an idle member sleeps (see `rest`). */
   #span = 1
   /** The ticks that the pending immediate delivers. */
   #due = 0
@@ -60,7 +60,7 @@ export class Ticker {
     return slept
   }
 
-  /** Ends a rest, without its ticks. */
+  /** Wakes from `rest` early, without delivering the ticks that were slept through. */
   resume(): void {
     this.#due = 1
     if (this.#span === 1) return

@@ -7,7 +7,7 @@ import { applyTo, type StateMachine } from '../state-machine.js'
 import { type Summary, SummaryCollector } from '../summary.js'
 
 export interface ApplierHooks {
-  /** A command was applied, and the machine responded. */
+  /** A command was applied, and the state machine returned `result`. */
   command(entry: Entry, result: unknown): void
   /** An entry without data: the first of a term, or a conf change that was refused. */
   empty(entry: Entry): void
@@ -17,7 +17,10 @@ export interface ApplierHooks {
   respond(responses: readonly Message[]): void
 }
 
-/** Applies committed entries in order, exactly once. Works in time slices so that heartbeats are not delayed. */
+/**
+ * Applies committed Raft entries to the state machine, in order and exactly once, on every member. Works in time slices so that
+ * heartbeats are not delayed.
+ */
 export class Applier {
   readonly #machine: StateMachine<AnySnapshot>
   readonly #clock: Clock

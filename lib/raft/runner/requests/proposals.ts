@@ -1,3 +1,7 @@
+/**
+ * Tracks the writes that a Raft leader has appended to its log, and settles each caller's promise when its entry is applied, its
+ * deadline passes or leadership is lost.
+ */
 import { assert } from '../../../base/assert.js'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'

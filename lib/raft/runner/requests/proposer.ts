@@ -15,8 +15,8 @@ interface Command {
 }
 
 /**
- * Submits proposals to the core or rejects them. Accepted proposals wait in `Proposals`. Commands are batched per cycle, because
- * the core sends an append for every call.
+ * Submits writes to the Raft core, or rejects them. Accepted proposals wait in `Proposals`. Commands are queued until the
+ * runner's next cycle and submitted in batches, because the core sends an append for every call.
  */
 export class Proposer {
   readonly #node: RawNode
@@ -31,7 +31,10 @@ export class Proposer {
     this.#proposals = proposals
   }
 
-  /** Queues a command until the next `flush`. */
+  /**
+   * Queues a command until the next `flush`.
+   * @param more Further entries that must directly follow `data` in the log.
+   */
   command(data: Uint8Array, o: ProposeOptions, more?: readonly Uint8Array[]): Promise<unknown> {
     const { maxEntryBytes } = this.#options
     if (data.length === 0 || data.length > maxEntryBytes) throw tooLarge(data.length, maxEntryBytes)

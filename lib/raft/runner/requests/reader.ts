@@ -6,7 +6,11 @@ import type { ConfirmOptions, WaitOptions } from './proposals.js'
 import { PendingReads, type ReadDeadline } from './reads.js'
 import { noQuorum, raftAbortedError, raftBusyError, withoutLease } from './rejections.js'
 
-/** Decides when the state machine may be read: after a quorum confirmed the leader, or under the leader's lease. */
+/**
+ * Makes reads of a Raft state machine linearizable. A read waits until a quorum has confirmed the leader in a round of
+ * heartbeats, and this peer has applied the leader's commit index. A leader skips the round while it holds a lease: a quorum's
+ * promise not to elect another leader yet.
+ */
 export class ReadCoordinator {
   readonly #node: RawNode
   readonly #options: ResolvedRunnerOptions
@@ -39,7 +43,7 @@ export class ReadCoordinator {
     this.confirmedCount++
   }
 
-  /** Calls `look` in the same turn as a successful lease check, or else after a confirmation round. */
+  /** Calls `read` synchronously after a successful lease check, or else after a confirmation round. */
   async readByLease<T>(look: () => T, o: WaitOptions): Promise<T> {
     if (!this.#options.leaseReads) throw withoutLease()
     const deadline = this.#deadlineOf(o)

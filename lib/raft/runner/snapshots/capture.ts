@@ -3,7 +3,7 @@
 import type { AnySnapshot, SnapshotChunks } from '../../../base/machines/snapshot-chunks.js'
 import { isThenable } from '../../../base/user-code.js'
 
-/** After a promise, no command may be applied until it has settled. */
+/** If this returns a promise, the caller must apply no command until it has settled. */
 export function captureSnapshot(machine: { snapshot(): AnySnapshot }): SnapshotChunks | Promise<SnapshotChunks> {
   const chunks = machine.snapshot()
   if (isThenable(chunks)) return Promise.resolve(chunks).then(captureChunks)

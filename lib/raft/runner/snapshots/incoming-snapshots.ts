@@ -1,3 +1,7 @@
+/**
+ * The follower's side of a Raft snapshot transfer. The leader first sends an offer, which identifies the file by a digest (index,
+ * term, size and checksum), and then the file in pieces.
+ */
 import createDebug from 'debug'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { Message, RaftId, Snapshot } from '../../core/index.js'
@@ -16,7 +20,10 @@ type SnapshotMessage = Message & { readonly snapshot: Snapshot }
 
 export interface IncomingParts {
   readonly disk: RaftDisk
-  /** The message that announces a snapshot. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE and others: it is not for us */
+  /**
+   * Decodes the message that announces a snapshot.
+   * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE and others, if it is malformed or not addressed to this peer
+   */
   open(from: RaftId, frame: Uint8Array): SnapshotMessage
   position(): { readonly term: number; readonly commit: number }
   /** Passes the snapshot message to the core, once the file is durable or not needed. */

@@ -1,3 +1,7 @@
+/**
+ * The leader's side of a Raft snapshot transfer, for followers whose missing entries have been compacted. Each attempt offers the
+ * file, and continues from the offset that the receiver requests. A "setback" is a request that failed or was rejected.
+ */
 import createDebug from 'debug'
 import { assert } from '../../../base/assert.js'
 import { abortable } from '../../../base/async/abort.js'
@@ -28,9 +32,9 @@ export interface OutgoingParts {
   readonly bytesPerSecond: number
   /** The core's message as a frame. */
   frame(message: Message): Uint8Array
-  /** Carries one piece on a path of its own; resolves with the peer's response. */
+  /** Sends one piece, separately from the Raft messages, and resolves with the peer's response. */
   carry(to: RaftId, piece: Uint8Array, signal: AbortSignal): Promise<Uint8Array>
-  /** The peer's match index; undefined if the peer is not a member or has been silent too long. */
+  /** The peer's match index; undefined if the peer is not a member or has been unresponsive for too long. */
   matchOf(to: RaftId): number | undefined
   /** Sending ended; `error` only when it failed. */
   sent(to: RaftId, error: string | undefined): void

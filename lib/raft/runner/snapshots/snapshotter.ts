@@ -21,7 +21,10 @@ const awaitedBytesMax = 256 * 1024 * 1024
 const smallStateBytes = 1024 * 1024
 /** Lower bound of the random factor on the snapshot interval. Without jitter, all peers would pause at the same entry. */
 const shortestWait = 0.75
-/** The least time between early snapshots, for each MiB of state. Less would slow down writes, and more would lengthen the replay after a crash. */
+/**
+ * An early snapshot is taken after only `earlyEntries`, to shorten the replay at the next start. This is the minimum time between
+ * two, for each MiB of state. Less would slow down writes, and more would lengthen the replay after a crash.
+ */
 const earlyAfterMs = 2_000
 /** Early snapshots are optional, so a slow or busy machine spends at most this share of its time on them. */
 const earlyShare = 0.02
@@ -46,9 +49,9 @@ export interface SnapshotterParts {
   /** Records a durable snapshot file in the log. `marked` is called afterwards. */
   mark(meta: SnapshotMeta): void
   failed(error: unknown): void
-  /** Asks for a cycle, because entries can be applied again. */
+  /** Schedules a runner cycle, because entries can be applied again. */
   wake(): void
-  /** Tells of a failed snapshot whose reason differs from the last one's. */
+  /** Reports a failed snapshot whose reason differs from the last one's. */
   warn(reason: string): void
 }
 
@@ -188,7 +191,7 @@ export class Snapshotter {
     if (this.#requested.length > 0) this.#nextIndex = 0
   }
 
-  /** The newest snapshot is damaged, or older than a member that needs it: another one is due at once. */
+  /** Makes a snapshot due at once, because the newest one is damaged, or was taken before a member that needs it was added. */
   spoiled(): void {
     this.#nextIndex = 0
   }

@@ -17,7 +17,10 @@ export interface InboxOptions {
   readonly dir: string
 }
 
-/** Passes received messages to the core. Drops and counts malformed, foreign and impossible messages. */
+/**
+ * Decodes the frames that arrive from other Raft members, and passes ("steps") their messages to the core. Drops and counts
+ * messages that are malformed, impossible or from another cluster.
+ */
 export class Inbox {
   readonly #id: RaftId
   readonly #node: RawNode

@@ -1,3 +1,8 @@
+/**
+ * Sends the Raft core's messages through the transport, batched into frames. Appends that no commit is waiting for are delayed
+ * ("held") briefly to save frames and syncs. These are empty appends, and those to a straggler: a follower without which a quorum
+ * is already committing.
+ */
 import type { Clock } from '../../../base/clock.js'
 import { dismissPromise, warnOfFailure } from '../../../base/user-code.js'
 import type { RaftLane } from '../../../base/wire/index.js'
@@ -157,7 +162,7 @@ function isEmptyAppend(message: Message): boolean {
   return isAppend(message) && message.entries.length === 0
 }
 
-/** Messages in order, cut into frames that are not overfull. */
+/** Splits messages, in order, into frames of about `frameFullBytes` at most. */
 function* fill(messages: readonly Message[]): Iterable<readonly Message[]> {
   let frame: Message[] = []
   let sizeBytes = 0

@@ -20,7 +20,7 @@ export class HeartbeatRoundTrips {
     this.#sentAtMs.delete(beat - BEATS_MAX)
   }
 
-  /** Messages arrived; answers to heartbeats of this term are measured. */
+  /** Takes a sample for each response to a heartbeat of this term. */
   arrived(from: RaftId, messages: readonly Message[], nowMs: number): void {
     for (let at = 0; at < messages.length; at++) {
       const { type, term, context } = messages[at] as Message

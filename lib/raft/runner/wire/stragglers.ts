@@ -3,8 +3,9 @@ import type { RaftId, RawNode } from '../../core/index.js'
 const nobody: readonly RaftId[] = []
 
 /**
- * The members that the latest commit did not wait for. The others are a quorum, so the next commit needs no straggler either,
- * and the outbox may gather a straggler's appends. If a member of that quorum slows down, a straggler overtakes it.
+ * Tracks, on the Raft leader, the members that the latest commit did not wait for. The others form a quorum, so the next commit
+ * needs no straggler either, and the outbox may delay and batch a straggler's appends. If a member of that quorum slows down, a
+ * straggler takes its place.
  */
 export class Stragglers {
   readonly #node: RawNode
