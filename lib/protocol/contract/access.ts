@@ -1,4 +1,7 @@
-/** Access keys: for people and programs that get less than a join string gives. */
+/**
+ * The public types and RPC declarations of `cluster.access`. An access key is a revocable credential with one role, for people
+ * and programs that should not get a join string. `define.ts` explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import { accessKeysMax, type KeyRole, keyRoles } from '../../model/tenants/access-key.js'
@@ -109,7 +112,10 @@ export const accessMethods = {
   }),
   'access.revoke': defineMethod({
     params: byRef,
-    /** The keys that it has created, directly or not. Null if there are none, and from managers before 0.8.0. */
+    /**
+     * `survivors` are the keys that the revoked key created, directly or indirectly. Null if there are none, and from managers
+     * before 0.8.0.
+     */
     result: returns<{ readonly survivors: readonly string[] } | null>(),
     effect: 'write',
     target: ['ref'],

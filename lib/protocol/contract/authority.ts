@@ -1,4 +1,7 @@
-/** Join tokens and root certificates. */
+/**
+ * The public types and RPC declarations for showing and rotating the cluster's join tokens and root certificates: `invite`,
+ * `cluster.tokens` and `cluster.ca`. `define.ts` explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { NodeRole } from '../../model/nodes/node.js'

@@ -1,4 +1,8 @@
-/** Decides which role may call which method over a link. It reads the declarations; an undeclared method is denied. */
+/**
+ * Decides which role may call which RPC method over a link, an authenticated connection to a peer. The rules come from the
+ * methods' declarations, and an undeclared method is denied. Control methods are those behind the public API; the others are
+ * internal calls between peers.
+ */
 import { SkeinError } from '../../base/errors.js'
 import { type KeyHolder, labelOfKey } from '../../model/tenants/access-key.js'
 import type { LinkRole } from '../security/index.js'
@@ -19,7 +23,7 @@ export function isControl(method: string): boolean {
   return method.startsWith(controlPrefix)
 }
 
-/** Everything that a link carries. Only a control method has a `level`. */
+/** The access rules of every method, by its name on the wire. Only a control method has a feature `level`. */
 export const linkMethods: ReadonlyMap<string, LinkMethod & { readonly level?: number }> = new Map([
   ...Object.entries(peerMethods),
   ...methodNames.map((method) => [wireNameOf(method), linkRulesOf(method)] as const),
@@ -35,6 +39,7 @@ function linkRulesOf(method: AnyMethod): LinkMethod & { readonly level: number }
   }
 }
 
+/** A lane is a class of calls with its own limit on calls in flight. */
 export function laneOf(method: string): CallLane {
   return linkMethods.get(method)?.lane ?? 'other'
 }

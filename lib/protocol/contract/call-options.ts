@@ -1,4 +1,8 @@
-/** Validates the options of public calls in the caller's process. A misspelt option would otherwise be silently ignored. */
+/**
+ * Validates the options of a public call in the caller's process, and turns them into a `CallHead`: the request id, timeout and
+ * signal that accompany the call's parameters. Unknown options are rejected, because a misspelt one would otherwise be silently
+ * ignored.
+ */
 import { nanoid } from 'nanoid'
 import type { Clock } from '../../base/clock.js'
 import { invalidOption, rejectUnknownOptions } from '../../model/options.js'
@@ -7,7 +11,7 @@ import { deadlineMsMax, requestIdCharsMax } from './call.js'
 
 export { invalidOption, rejectUnknownOptions }
 
-/** A symbol keeps the fence out of the public options. */
+/** The fence identifies the stack deploy or removal that a write belongs to. A symbol keeps it out of the public options. */
 const fenceKey = Symbol('fence')
 type FencedCall = Call & { readonly [fenceKey]?: CallHead['deploy'] }
 
@@ -41,7 +45,7 @@ export function headOf(
   return { requestId, deadlineMs, ...signalOf(o), ...(o[fenceKey] && { deploy: o[fenceKey] }) }
 }
 
-/** Makes a call a write of the deploy. */
+/** Marks a call as a write that belongs to the given deploy. */
 export function withFence(o: Call, fence: CallHead['deploy']): FencedCall {
   return fence === undefined ? o : { ...o, [fenceKey]: fence }
 }
@@ -67,7 +71,7 @@ export function withoutRequestId(o: FencedCall | undefined): Call {
   )
 }
 
-/** Returns a function that gives the rest of a call's deadline. */
+/** Returns a function that gives `head` with its timeout reduced to the time remaining. */
 export function countdown(clock: Clock, head: CallHead): () => CallHead {
   const endMs = clock.now() + head.deadlineMs
   return () => ({ ...head, deadlineMs: Math.max(1, endMs - clock.now()) })

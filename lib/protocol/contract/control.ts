@@ -1,4 +1,8 @@
-/** The types and traits that follow from a method's declaration, and the interface that delivers calls to a manager. */
+/**
+ * Derives parameter and result types from the declarations of the control API's RPC methods, and looks up their traits (declared
+ * properties, such as read or write, and who may call). `ControlCaller` is the interface through which those calls reach a
+ * manager.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import type { CallHead, StreamHead } from './call.js'

@@ -1,4 +1,8 @@
-/** The form of a method's declaration. The API gate, the links and the client read it, and none of them tests a method's name. */
+/**
+ * `defineMethod` declares one RPC method of the control API: its parameters, its result, who may call it, and how it is routed,
+ * retried and audited. The client, the connections between peers and the API gate (which authorises and validates calls) act on
+ * these declarations, never on a method's name.
+ */
 import type * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { CallLane } from './call.js'
@@ -10,7 +14,7 @@ interface Common<Schema, Params, Result> {
   readonly params: Schema
   /** The response, or one item of a stream. Write `returns<T>()`. */
   readonly result: Returns<Result>
-  /** The roles that may call the method: see `accesses`. Some choices need a parameter, and do not compile without it. */
+  /** The roles that may call the method: see `accessPresets`. Some choices need a parameter, and do not compile without it. */
   readonly access:
     | 'everybody'
     | 'operators'
@@ -26,17 +30,23 @@ interface Common<Schema, Params, Result> {
    * - `refusals`: only calls that the caller may not make.
    */
   readonly audit?: AuditPolicy | { choose(params: Params): AuditPolicy }
-  /** The parameter that names the namespace in whose trail the entry lies. Default: the namespace of the call. */
+  /** The parameter that names the namespace whose audit trail gets the entry. Default: the namespace of the call. */
   readonly auditedIn?: keyof Params & string
-  /** The level of the first release that answers it. The operations that it writes have levels of their own. */
+  /**
+   * The feature level of the first release that implements the method. The operations that it writes have feature levels of their
+   * own.
+   */
   readonly level: number
-  /** Default `other`. A call in the lane `upkeep` also overtakes the link's queue, which large writes may fill for seconds. */
+  /**
+   * The class of calls whose in-flight limit it shares. Default `other`. A call in `upkeep` also bypasses the link's send queue,
+   * which large writes may fill for seconds.
+   */
   readonly lane?: CallLane
   /** An app may make any number of these calls at once, so the excess waits in the caller's `CallQueue`. */
   readonly isQueued?: true
-  /** A stream of the data of volumes, which gets a larger window. */
+  /** A stream of volume data, which gets a larger flow control window. */
   readonly isBulk?: true
-  /** A parameter whose value no error may repeat. */
+  /** A parameter whose value must never appear in an error. */
   readonly hidden?: keyof Params & string
 }
 
@@ -72,7 +82,7 @@ interface Write<Params> {
    */
   readonly target: readonly (keyof Params & string)[] | { of(params: Params): readonly unknown[] }
   readonly stale?: never
-  /** The leader proposes it at once. Cancelling cannot undo a proposal, so the call saves the cost of a signal. */
+  /** The leader proposes the write to Raft at once. Cancelling could not undo that, so no AbortSignal is created for the call. */
   readonly isBrief?: true
   /** The leader does not recognise a repeat, so only the caller may retry an attempt whose outcome is unknown. */
   readonly isSentOnce?: true
@@ -117,7 +127,7 @@ interface AnyParams {
   readonly stale: boolean
 }
 
-/** A declaration as the compiler remembers it. `traitsOf` gives its fields. */
+/** The type of a declaration, reduced to what type inference needs. `traitsOf` returns all its fields. */
 export interface MethodDeclaration<Params, Result, Effect> {
   readonly effect: Effect
   /** For the compiler only. */

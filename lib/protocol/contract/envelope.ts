@@ -1,4 +1,8 @@
-/** What surrounds a method's parameters on a link. */
+/**
+ * Builds and validates the envelope in which a control API call is sent: its parameters, request id, timeout, namespace and
+ * principal (the original caller). A receiver ignores an unknown field whose name ends in `?`, and rejects any other unknown
+ * field.
+ */
 
 import * as v from 'valibot'
 import { parseHostPort } from '../../base/host-port.js'
@@ -11,7 +15,7 @@ import { traitsOf, type UnaryMethod } from './control.js'
 import type { Principal } from './principal.js'
 import { count, shortText } from './schemas.js'
 
-/** A manager that passes a call on vouches for its caller in these fields. From any other sender they are ignored. */
+/** A manager that forwards a call describes the original caller in these fields. They are not trusted from any other sender. */
 const vouched = {
   role: v.optional(v.picklist([...certifiedRoles, 'key'])),
   by: v.optional(v.pipe(v.string(), v.maxLength(64))),
@@ -89,7 +93,7 @@ export function isFoundInEveryRelease(namespace: string): boolean {
   return namespace === defaultNamespace || namespace === allNamespaces
 }
 
-/** `key` has no mark, so a release that cannot limit the caller refuses the call. */
+/** `key` has no `?` suffix, so a release that cannot enforce an access key's role rejects the call. */
 function marked(principal: Principal | undefined): object | undefined {
   if (principal === undefined) return undefined
   const { role, name, from, key } = principal

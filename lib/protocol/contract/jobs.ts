@@ -1,4 +1,7 @@
-/** The public types of jobs. */
+/**
+ * The public types of `jobs.run` and `stacks.run`, which run a task to completion and stream its output. These jobs are services,
+ * and are unrelated to the jobs of a queue.
+ */
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { StackMode } from '../../model/stacks/stack-mode.js'
 import type { ExecOptions } from '../../model/tasks/task-io.js'

@@ -1,4 +1,7 @@
-/** Namespaces: one for each team. */
+/**
+ * The public types and RPC declarations of `cluster.namespaces`. A namespace is one team's part of a cluster, with its own
+ * objects, quotas and permitted settings. `define.ts` explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { BuildSettings } from '../../model/data/image-build.js'
@@ -17,7 +20,7 @@ export interface Namespace extends Meta, NamespaceSettings {
   readonly name: string
   /** Key-value labels, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
-  /** A purge has begun. The namespace takes nothing new, and goes once it is empty. */
+  /** A purge has begun. The namespace accepts no new objects, and is removed once it is empty. */
   readonly isPurging?: true
 }
 
@@ -62,7 +65,7 @@ export interface NamespaceChange extends SettingsChange {
   readonly labels?: Readonly<Record<string, string | null>> | undefined
 }
 
-/** What a caller means to write. */
+/** A planned change, for `namespaces.check`. */
 export interface CheckedChange {
   /** The services to create or replace. */
   readonly services?: readonly ServiceSpec[] | undefined
@@ -145,7 +148,8 @@ export interface Namespaces {
   /** Lists what a purge would remove. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PRECONDITION for `default` */
   contents(name: string, o?: Call): Promise<readonly NamespaceContent[]>
   /**
-   * Purges a namespace, and resolves with what goes. The leader finishes a purge whatever becomes of the caller.
+   * Purges a namespace, and resolves with the contents that are removed. The leader finishes a purge even if the caller
+   * disconnects.
    * @throws ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PRECONDITION for `default`, ERR_SKEIN_TIMEOUT with what is left at the deadline
    */
   remove(name: string, o: PurgeOptions): Promise<readonly NamespaceContent[]>
@@ -229,7 +233,7 @@ export const namespaceMethods = {
     keyRole: 'clusterAdmin',
     level: 6,
   }),
-  /** Responds with what goes. A retry with the same request id lists nothing. */
+  /** Returns the contents that will be removed. A retry with the same request id lists nothing. */
   'namespaces.purge': defineMethod({
     params: byName,
     result: returns<readonly NamespaceContent[]>(),

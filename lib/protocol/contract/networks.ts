@@ -1,4 +1,8 @@
-/** Networks and endpoints. */
+/**
+ * The public types and RPC declarations of `cluster.networks`, and the types of `peer.endpoints`. A network is a group of
+ * services that find each other by name, and an endpoint is the address of one running task. `define.ts` explains the fields of a
+ * declaration.
+ */
 
 import type { Agent } from 'node:http'
 import * as v from 'valibot'

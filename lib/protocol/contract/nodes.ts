@@ -1,4 +1,7 @@
-/** Nodes: their states, availability, labels and roles. */
+/**
+ * The public types and RPC declarations of `cluster.nodes`. A node is the cluster's record of one peer process, with its state,
+ * availability, labels and role. `define.ts` explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { DialReport } from '../../model/nodes/dials.js'
@@ -104,6 +107,7 @@ export interface NodeLoad {
 export interface ReportedLoad extends NodeLoad {
   readonly closedPorts?: readonly ClosedPort[]
   readonly untrustedProxies?: readonly UntrustedProxy[]
+  /** True if skein's files were replaced on disk since the peer started. */
   readonly isReplaced?: boolean
 }
 
@@ -273,6 +277,7 @@ export const nodeMethods = {
     keyRole: 'clusterAdmin',
     level: 1,
   }),
+  /** The results of testing which nodes can connect to each other's addresses. */
   'nodes.dials': defineMethod({
     params: nothing,
     result: returns<DialReport>(),

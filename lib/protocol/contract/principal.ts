@@ -1,4 +1,8 @@
-/** The caller of a method, and the roles that a method may admit. */
+/**
+ * Defines the principal, the authenticated caller of an API method, and the sets of roles that a method can allow. `manager` and
+ * `worker` are peers. `operator` and `app` are clients with a manager's or a worker's join string or directory, and `key` is a
+ * client with an access key.
+ */
 import type { KeyHolder, KeyRole } from '../../model/tenants/access-key.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
 import type { LinkRole } from '../security/index.js'
@@ -53,7 +57,7 @@ export const keyRights = {
 
 export type NeededRole = keyof typeof keyRights
 
-/** False for an access key whose role is too small. Other callers are evaluated by a method's `access`. */
+/** False for an access key whose role is insufficient. Other callers pass, because a method's `access` decides for them. */
 export function hasRole({ role, key }: Principal, needed: NeededRole): boolean {
   if (key === undefined) return role !== 'key'
   const roles: readonly KeyRole[] = keyRights[needed]

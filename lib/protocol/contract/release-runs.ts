@@ -1,4 +1,8 @@
-/** The RPC methods for releases that the leader executes. `cluster.stacks` is made of them. */
+/**
+ * The RPC declarations by which a client stages and submits a release (one deploy of a stack), and then follows it while the
+ * leader executes it. `place` is the deploy's position in the order of deploys, from `releases.enter`. `define.ts` explains the
+ * fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { Release } from '../../model/stacks/release.js'
@@ -7,7 +11,10 @@ import { defineMethod, returns } from './define.js'
 import { count, shortText, spec } from './schemas.js'
 import type { Service } from './service-state.js'
 
-/** @internal A release as its followers see it. */
+/**
+ * The state of a release, for clients that follow its progress.
+ * @internal
+ */
 export interface ReleaseReading
   extends Pick<Release, 'id' | 'number' | 'outcome' | 'reason' | 'code' | 'warnings' | 'changes' | 'rollbackTo'> {
   readonly isNewest: boolean
@@ -50,7 +57,7 @@ export const releaseRunMethods = {
     params: v.strictObject({ stack, id: shortText, specs: v.array(spec) }),
     audit: 'refusals',
   }),
-  /** Overtakes earlier deploys. From here on the leader completes the release. Each of its steps is audited. */
+  /** Supersedes earlier deploys. From here on the leader completes the release. Each of its steps is audited. */
   'releases.submit': defineMethod({
     ...write,
     params: v.strictObject({
@@ -73,7 +80,7 @@ export const releaseRunMethods = {
     }),
     audit: 'refusals',
   }),
-  /** Stores the warnings of a deploy, for its followers and the history. */
+  /** Stores the warnings of a deploy, for the clients that follow it and for the history. */
   'releases.warn': defineMethod({
     ...write,
     level: 8,

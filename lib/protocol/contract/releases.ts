@@ -1,4 +1,8 @@
-/** The releases of stacks. See docs/guides/stack-files.md. */
+/**
+ * The public types of a stack's history, and the RPC declarations that record deploys in it and order concurrent ones. A release
+ * is the whole stack as one deploy or rollback left it. See docs/guides/stack-files.md, and `define.ts` for the fields of a
+ * declaration.
+ */
 
 import * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'
@@ -105,7 +109,7 @@ export const releaseMethods = {
     keyRole: 'deployer',
     level: 5,
   }),
-  /** Gives a deploy its place in line. */
+  /** Returns the deploy's `place`, the number that orders it among concurrent deploys. */
   'releases.enter': defineMethod({
     params: v.strictObject({}),
     audit: 'refusals',
@@ -116,7 +120,7 @@ export const releaseMethods = {
     keyRole: 'deployer',
     level: 6,
   }),
-  /** Ends a deploy. Refused if another has written after `since`. With `isUnchanged`, overtakes the deploys that began earlier. */
+  /** Ends a deploy. Refused if another has written after `since`. With `isUnchanged`, supersedes the deploys that began earlier. */
   'releases.leave': defineMethod({
     params: v.strictObject({ stack, place: count, since: count, isUnchanged: v.boolean() }),
     audit: 'refusals',

@@ -1,4 +1,7 @@
-/** Rollouts, rollbacks and plans. */
+/**
+ * The public types and RPC declarations for previewing, pausing, promoting and rolling back a service's rolling updates
+ * (rollouts), and for rebalancing its tasks. `define.ts` explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { ServiceRef } from '../../model/service-ref.js'

@@ -1,4 +1,8 @@
-/** HTTP routes: holding requests, explaining a URL, and the state of certificates. */
+/**
+ * The public types and RPC declarations for HTTP routes: making the proxies queue a service's requests for a while (a "hold"),
+ * diagnosing a URL step by step (`cluster.why`), and listing and renewing TLS certificates. `define.ts` explains the fields of a
+ * declaration.
+ */
 
 import * as v from 'valibot'
 import type { PathStepReason } from '../../model/reasons/path-step.js'
@@ -63,7 +67,7 @@ export interface RouteCertificate {
   readonly problem?: string
 }
 
-/** A route's certificate, with what it says about itself. */
+/** A route's certificate, with its issuer, serial number and renewal state. */
 export interface Certificate extends RouteCertificate {
   /** The common name of the issuer. Absent while there is no certificate. */
   readonly issuer?: string
@@ -146,7 +150,7 @@ export const certificateMethods = {
     keyRole: 'viewer',
     level: 5,
   }),
-  /** Answers before the order begins. */
+  /** Returns before the ACME order begins. */
   'certificates.renew': defineMethod({
     params: v.strictObject({ host: short }),
     result: returns<Certificate>(),

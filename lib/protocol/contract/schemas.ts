@@ -1,4 +1,4 @@
-/** The schemas that the methods of several resources share. */
+/** Valibot schemas for the parameters that many RPC methods of the control API share. */
 import * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { hasProtoKey, mapOf, protoKeyMessage } from '../../model/validate.js'
@@ -14,7 +14,7 @@ export const labels = mapOf(v.string(), v.string())
 export const byFilter = v.strictObject({ filter: v.strictObject({ name: v.optional(v.string()), labels: v.optional(labels) }) })
 /** Null removes a label. */
 export const labelChange = v.strictObject({ ref, labels: mapOf(v.string(), v.nullable(v.string())) })
-/** For the access `restricted`. */
+/** For a method with `access: 'restricted'`. The API gate sets it to the role of a caller that has only a worker's permissions. */
 export const restrictedTo = v.optional(v.pipe(v.string(), v.maxLength(128), v.nonEmpty()))
 
 /** A lone surrogate has no UTF-8 encoding, so two different keys could collide. */

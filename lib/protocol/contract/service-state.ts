@@ -1,4 +1,7 @@
-/** A service as callers see it, with the state of its rollout or job. */
+/**
+ * The public `Service` type, with the state of its rollout (rolling update), canary, autoscaling or job. A slot is one replica,
+ * such as `web.2`, and a task is one attempt to run it.
+ */
 
 import type { ScalingObstacle } from '../../model/spec/autoscale.js'
 import type { ServiceSpec } from '../../model/spec/service.js'

@@ -1,4 +1,4 @@
-/** Services: creating, changing and removing them. */
+/** The public types and RPC declarations of `cluster.services`. `define.ts` explains the fields of a declaration. */
 
 import * as v from 'valibot'
 import type { ServiceRef } from '../../model/service-ref.js'
@@ -234,7 +234,7 @@ export const serviceMethods = {
     keyRole: 'deployer',
     level: 1,
   }),
-  /** A worker's key can only confirm a service. */
+  /** With a worker's key, succeeds only if nothing has to change. */
   'services.ensure': defineMethod({
     params: v.strictObject({ spec, restrictedTo }),
     result: returns<Service>(),
@@ -333,7 +333,7 @@ export const serviceMethods = {
     keyRole: 'deployer',
     level: 1,
   }),
-  /** Called by the node `ref`, at whose proxy a client waits for the service with this id. */
+  /** Wakes a service that is scaled to zero. Called by the node `ref` when a client is waiting at its proxy. `service` is an id. */
   'services.wake': defineMethod({
     params: v.strictObject({ ref, service: ref }),
     result: returns<null>(),

@@ -1,4 +1,7 @@
-/** What a deploy needs to know about the hosts, and the store does not record. */
+/**
+ * The RPC declaration by which a stack deploy learns facts about each host that the cluster's state does not record, such as
+ * which networks, volumes and paths already exist there. `define.ts` explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import { defineMethod, returns } from './define.js'
@@ -8,7 +11,7 @@ import { shortText } from './schemas.js'
 export interface StackHostSurvey {
   /** The node's id. */
   readonly node: string
-  /** The caller runs on this machine. Absent if the node's engine does not say. */
+  /** True if the caller runs on this node's host. Absent if the node's engine does not report that. */
   readonly isCaller?: boolean
   /** Those of the requested networks that other tools have created in the engine. */
   readonly networks: readonly string[]
@@ -16,7 +19,10 @@ export interface StackHostSurvey {
   readonly present: readonly string[]
   /** Set for the node of a stack in Compose mode, from level 8: the project files that it has lacked since it got the stack. */
   readonly awaited?: readonly string[]
-  /** The stack's services that last ran here. `hasImageData`: in a VOLUME of the image, which no binding records. */
+  /**
+   * The stack's services that last ran here. `hasImageData`: the service has data in a VOLUME of its image, whose node the
+   * cluster does not record.
+   */
   readonly ran: readonly { readonly service: string; readonly hasImageData: boolean }[]
 }
 

@@ -1,4 +1,7 @@
-/** The state of the cluster as one peer sees it. */
+/**
+ * The public type and RPC declaration behind `clusterStatus()`. Any manager responds from its own state, even without a quorum.
+ * `define.ts` explains the fields of a declaration.
+ */
 
 import type { NodeRole } from '../../model/nodes/node.js'
 import { defineMethod, returns } from './define.js'

@@ -1,4 +1,7 @@
-/** Tasks: their states, the reasons for them, and commands that run inside them. */
+/**
+ * The public types and RPC declarations of `cluster.tasks`. A task is one attempt to run a slot, which is one replica of a
+ * service, such as `web.1`. `define.ts` explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { TaskReason } from '../../model/reasons/task.js'

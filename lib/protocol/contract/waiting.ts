@@ -1,4 +1,7 @@
-/** The public types of `waitFor` and `services.wait`, which wait for several changes at once. */
+/**
+ * The public types of `waitFor` and `services.wait`, which wait for several goals at once. A goal is a state to reach, such as a
+ * service that runs its current spec or a node that is drained.
+ */
 import type { Call } from './call.js'
 import type { Service } from './service-state.js'
 import type { Goal, Progress } from './watch.js'

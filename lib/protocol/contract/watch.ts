@@ -1,4 +1,7 @@
-/** `watch` and `follow`: changes as they happen, and progress towards goals. */
+/**
+ * The public types of `cluster.watch`, which streams changes to objects, and of `cluster.follow`, which reports progress towards
+ * a goal, such as a service running its current spec. `define.ts` explains the fields of the RPC declaration.
+ */
 
 import * as v from 'valibot'
 import type { TaskReason } from '../../model/reasons/task.js'
@@ -156,7 +159,7 @@ export type Goal =
       readonly acceptsPause?: boolean | undefined
       /** For a scheduled job, waits for the run of `specVersion` and fails with it. A restart waits like this. */
       readonly awaitsRun?: boolean | undefined
-      /** A short timeout shortens no trial, and new tasks run for all of `update.monitorMs` also outside a rollout. */
+      /** New tasks must run for the whole of `update.monitorMs`, even outside a rollout or with a short timeout. */
       readonly awaitsProof?: boolean | undefined
     }
   /** Every process of a removed service has ended. Pass the id, because a new service may reuse the name. */
@@ -188,6 +191,7 @@ export type Followed =
   /** `progress` is the last that was seen, if any. */
   | { readonly goal: Goal; readonly state: 'failed'; readonly error: Error; readonly progress: Progress | undefined }
 
+/** Remembers the last version received, so that a broken watch can resume there on any manager. */
 function versionCursor<Params extends { readonly since?: Version }>(params: Params): StreamCursor<Params, Change> {
   let { since } = params
   return {

@@ -1,7 +1,10 @@
 /**
- * An access key is a P-256 private key: `SKN-A1-<digest of the anchor>-<private key><checksum>`. Its holder shows a certificate
- * that the key has signed itself, and TLS proves the possession. The key never leaves the client, and the cluster issues nothing
- * that could outlive it.
+ * Creates and parses access keys. An access key is a P-256 private key: `SKN-A1-<digest of the anchor>-<private key><checksum>`.
+ * Its holder presents a self-signed certificate, and TLS proves possession. The key never leaves the client, and the cluster
+ * issues nothing that could outlive it.
+ *
+ * The anchor is a CA certificate by which the client verifies the cluster. It cross-signs the cluster's current root
+ * certificates.
  */
 import { createECDH, createPrivateKey, randomBytes } from 'node:crypto'
 import { SkeinError } from '../../base/errors.js'
@@ -56,7 +59,10 @@ export function parseAccessString(input: string): AccessString {
   return { anchor, secret: Buffer.from(secret, 'hex'), addresses: [...new Set(addresses())] }
 }
 
-/** What the key's holder shows and trusts. @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING */
+/**
+ * The certificate that the key's holder presents, and the anchor that it trusts.
+ * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING
+ */
 export function credentialsOfKey({ anchor, secret }: AccessString): CredentialsState {
   const keys = keysOf(secret)
   const subject = { cluster: anchorName.cluster, role: 'key', id: 'key' } as const
@@ -64,7 +70,10 @@ export function credentialsOfKey({ anchor, secret }: AccessString): CredentialsS
   return { own: { certificate, keys }, trust: { type: 'pin', digest: anchor } }
 }
 
-/** @param root The digest of the issuing root. */
+/**
+ * Creates an anchor, with its private key encrypted by `seal`.
+ * @param root The digest of the issuing root.
+ */
 export async function makeAnchor(root: string, seal: (id: string, data: Uint8Array) => Uint8Array): Promise<KeyAnchor> {
   const keys = await makeKeyPair()
   const certificate = issueRootCertificate(

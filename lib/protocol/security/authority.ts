@@ -1,6 +1,7 @@
 /**
- * The cluster's certificate authority: operations on the roots and tokens in the replicated access record. Any manager can run
- * them. The record's secrets are sealed with the data key, which only managers have.
+ * The cluster's certificate authority: issues certificates, checks join tokens, and rotates root CAs and tokens. These are stored
+ * in the replicated `Access` record, so any manager can run the operations. The record's secrets are encrypted (sealed) with the
+ * data key, which only managers have.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { assert } from '../../base/assert.js'
@@ -47,7 +48,7 @@ const retiredRetained = 4
 /** What an authority needs besides the record. */
 export interface AuthorityWorld {
   readonly cluster: string
-  /** Seals what is secret in the record. */
+  /** Encrypts the secrets in the record. */
   readonly dataKey: Uint8Array
   readonly nowMs: number
 }
@@ -55,7 +56,8 @@ export interface AuthorityWorld {
 /**
  * Creates the initial access record: one root and two tokens.
  * @param random Must be unguessable.
- * @param before The founding token's root. It cross-signs the new root for the token's holders, and starts out retired.
+ * @param before The root derived from a bootstrap token. It cross-signs the new root for the token's holders, and starts out
+ * retired.
  */
 export async function foundAccess(context: AuthorityWorld, random: Random, before?: FoundingRoot): Promise<Access> {
   const root = await makeRoot(context, random, before?.issuer)
@@ -88,7 +90,7 @@ export function issueFrom(
   )
 }
 
-/** The root that issues. */
+/** The root that signs new certificates. It is the only one whose private key is kept. */
 export function issuingRoot({ roots }: Access): Root {
   const root = roots.find(({ key }) => key !== undefined)
   assert(root !== undefined, 'one root has its key')

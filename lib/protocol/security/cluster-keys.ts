@@ -1,4 +1,7 @@
-/** Datagram keys in the replicated record. They are sealed, so that only managers can read them there. */
+/**
+ * Creates, rotates and decrypts the keyring with which peers encrypt their UDP datagrams. It is stored in the replicated `Access`
+ * record, encrypted (sealed) with the data key, which only managers have.
+ */
 import { randomBytes } from 'node:crypto'
 import type { Access } from '../../model/nodes/access.js'
 import { type ClusterKey, foundKeyring, type Keyring, keyBytes, rotateKeyring } from '../../model/nodes/keyring.js'

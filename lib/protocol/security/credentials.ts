@@ -1,4 +1,7 @@
-/** This process's certificate and trusted roots. Both can be replaced while links are up. */
+/**
+ * This process's certificate and trusted root CAs, for the mutual TLS of its links (connections between peers or clients). Both
+ * can be replaced while links are up. Before joining, a process may have only a pin: the digest of a root, taken from its token.
+ */
 import { createHash } from 'node:crypto'
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
 import { digestOf, isIssuedBy, type ReadCertificate, readCertificate, toPem } from './certificate.js'
@@ -39,7 +42,7 @@ export class Credentials {
   demoted: ReadonlySet<string> = new Set()
   /** Checks a key against the node records, which are only available on a manager. */
   isOnRecord: KeyRecords = noRecords
-  /** Set while this peer is a manager. */
+  /** Looks up the cluster's access keys. Set while this peer is a manager. */
   keyDesk: KeyDesk | undefined
   /**
    * True while this peer is a manager that is starting or stopping. It cannot tell its own cluster's access keys from strangers

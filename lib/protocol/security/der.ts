@@ -1,5 +1,6 @@
 /**
- * Writes DER, for certificates of our own making. There is no reader: what a stranger sends is never parsed as ASN.1 here.
+ * A minimal DER encoder for the certificates that skein issues. There is no decoder, so untrusted input is never parsed as ASN.1
+ * here.
  * Source: ITU-T X.690 §8, §10 and §11.
  */
 import { assert } from '../../base/assert.js'

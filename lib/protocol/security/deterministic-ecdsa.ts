@@ -1,6 +1,6 @@
 /**
- * Deterministic ECDSA on P-256 with SHA-256: the same key and message give the same signature on every host. Used only for a
- * founding token's root, once per start. Node signs everything else.
+ * Deterministic ECDSA on P-256 with SHA-256: the same key and message give the same signature on every host. It lets all holders
+ * of a bootstrap token derive an identical root certificate. That is its only use, once per start; Node signs everything else.
  * Source: RFC 6979 §3.2. Node performs the curve multiplication.
  */
 import { createECDH, createHash, createHmac } from 'node:crypto'

@@ -1,6 +1,7 @@
 /**
- * Derives a root from a founding token's seed, identically on every host, so that founders can authenticate each other before
- * the cluster exists. This root cross-signs the cluster's first root and issues nothing afterwards.
+ * Derives a root CA from the seed of a bootstrap (founding) token, identically on every host, so that the initial managers can
+ * authenticate each other before the cluster exists. This root cross-signs the cluster's first root and issues nothing
+ * afterwards.
  */
 import { createPrivateKey, hkdfSync } from 'node:crypto'
 import { type Issuer, issueRootCertificate, rootValidity, serialBytes } from './certificate.js'

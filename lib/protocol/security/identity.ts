@@ -1,3 +1,5 @@
+/** The roles and the identity that the TLS handshake establishes for the other end of a link, a connection to a peer. */
+
 /**
  * The role of a process on a link.
  * - `manager`, `worker`: a peer with a node certificate.

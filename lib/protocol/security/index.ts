@@ -1,9 +1,11 @@
 /**
- * security: who the other end of a link is, and what it may do.
+ * security: authentication between peers and clients, and encryption at rest ("sealing").
+ *
+ * Connections use mutual TLS with certificates from the cluster's own CA (`certificate`, `trust`, `credentials`). `authority`
+ * issues them, with keys stored in the replicated state. A join token pins the root certificate, and lets a new node request its
+ * first certificate.
  *
  * May import: base, model, storage. Must never know: raft, the store, how bytes travel.
- * Certificates of our own making prove who is who (`certificate`, `trust`, `credentials`); `authority` issues them from the
- * replicated record; a join token pins the root and lets a newcomer ask for one.
  * @module
  */
 export * from './access-key.js'

@@ -17,7 +17,10 @@ export interface JoinToken {
   /** SHA-256 of the root's certificate, in hex. */
   readonly root: string
   readonly secret: string
-  /** Founding tokens only: the seed from which root and secret are derived. The holder may also found the cluster. */
+  /**
+   * Bootstrap (founding) tokens only: the seed from which `root` and `secret` are derived. The holder may also bootstrap the
+   * cluster.
+   */
   readonly seed?: Uint8Array
 }
 
@@ -150,7 +153,7 @@ export function secretsEqual(a: string, b: string): boolean {
   return timingSafeEqual(createHash('sha256').update(a).digest(), createHash('sha256').update(b).digest())
 }
 
-/** The one string another host needs. */
+/** Formats the token and addresses as a join string, which is all that another host needs to join. */
 export function formatJoinString({ token, addresses }: ParsedJoinString): string {
   return `${scheme}${formatToken(token)}@${addresses.join(',')}`
 }
@@ -164,7 +167,8 @@ export function parseJoinString(input: string): ParsedJoinString {
   const token = parseToken(parts.token)
   const addresses = parts.addresses()
   const twice = addresses.find((address, index) => addresses.indexOf(address) !== index)
-  // In a list of founders, a duplicate is probably a typo for another address, and founding would wait for that peer.
+  // In a list of initial managers, a duplicate is probably a typo for another address, and the bootstrap would wait for that
+  // peer.
   if (twice !== undefined && token.seed !== undefined)
     throw badPart('address', `${twice} appears twice; list each initial manager once`)
   return { token, addresses: [...new Set(addresses)] }

@@ -1,5 +1,6 @@
 /**
- * A peer's keys on disk: one file, 0600, written whole or not at all; with a passphrase everything in it is sealed.
+ * Reads and writes keys.json, which holds a peer's private key, certificate and trusted roots. The file has mode 0600 and is
+ * written atomically. With a passphrase, its contents are encrypted (sealed).
  * Source: scrypt after RFC 7914, parameters N = 2^15, r = 8, p = 1: about a tenth of a second and 32 MB per guess.
  */
 import { randomBytes, scrypt } from 'node:crypto'
@@ -20,11 +21,14 @@ export interface StoredKeys {
   /** DER. Undefined until the node has joined. */
   readonly certificate: Uint8Array | undefined
   readonly trust: Trust
-  /** Managers only: unseals what is secret in the replicated record. */
+  /** Managers only: decrypts the secret parts of the replicated state. */
   readonly dataKey: Uint8Array | undefined
-  /** The first record of a cluster that is being founded, until it is written. */
+  /** The roots and join tokens of a cluster that this peer is bootstrapping, until they are written to its first record. */
   readonly founding: Access | undefined
-  /** This peer's promise to the other founders, and the initial record they chose. Kept until that record is written. */
+  /**
+   * The Paxos state of a bootstrap by several peers: this peer's promise, and the initial state that they chose. Kept until the
+   * first record is written.
+   */
   readonly meeting?: Uint8Array | undefined
   /** The last known ids of removed nodes, which are refused permanently. */
   readonly removed?: readonly string[] | undefined

@@ -1,4 +1,7 @@
-/** A client's certificate with its key in one string, for a file only its owner reads: `skein-key://BODY@host:port[,host:port]`. */
+/**
+ * Encodes a client's private key, certificate and trusted roots as one string: `skein-key://BODY@host:port[,host:port]`. A peer
+ * writes it to its control file, which only the owner can read, so that local CLI commands can connect.
+ */
 import { SkeinError } from '../../base/errors.js'
 import { parseHostPort } from '../../base/host-port.js'
 import type { OwnCertificate } from './credentials.js'

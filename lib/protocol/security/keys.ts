@@ -1,4 +1,7 @@
-/** P-256 keys and what is done with them. Public keys travel as SPKI of one fixed form, compared byte by byte and never parsed. */
+/**
+ * Generates, encodes, signs and verifies with P-256 keys. Public keys are exchanged as SPKI in one fixed encoding, which is
+ * validated by comparing bytes instead of parsing ASN.1.
+ */
 import { createHash, createPrivateKey, createPublicKey, generateKeyPair, type KeyObject, sign, verify } from 'node:crypto'
 import { promisify } from 'node:util'
 import { SkeinError } from '../../base/errors.js'

@@ -10,7 +10,7 @@
 import { SkeinError } from '../../base/errors.js'
 import { isSealed, RecordSealer, type RecordSealing, sealMark } from './record-sealer.js'
 
-/** The first level at which every manager opens a batch. */
+/** The first feature level at which every manager can decrypt a batch. */
 export const sealedBatchLevel = 6
 
 const continuation = Buffer.alloc(1, sealMark)

@@ -1,4 +1,4 @@
-/** A key from a passphrase, for files that leave the host. Source: scrypt after RFC 7914. */
+/** Derives an encryption key from a passphrase, for files that leave the host, such as backups. Source: scrypt after RFC 7914. */
 import { randomBytes, scrypt } from 'node:crypto'
 import { SkeinError } from '../../base/errors.js'
 import { sealKeyBytes } from './seal.js'

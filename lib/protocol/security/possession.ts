@@ -1,4 +1,7 @@
-/** Proof that a newcomer holds the key it asks a certificate for, made on this connection and no other. */
+/**
+ * Proof of possession: a node or client that requests a certificate signs the request with the key to be certified. The signature
+ * covers the TLS channel binding, so it cannot be replayed on another connection.
+ */
 import { type KeyPair, signBytes, verifyBytes } from './keys.js'
 
 /** Bytes of a connection's binding: keying material both ends of one TLS connection have, and nobody else (RFC 9266). */

@@ -1,4 +1,7 @@
-/** When a certificate is renewed. Pure. */
+/**
+ * Computes when a node renews its certificate, when it also replaces its key, and how long it waits after a failure. Pure: the
+ * time is a parameter.
+ */
 import { SkeinError } from '../../base/errors.js'
 import { certificateLifetimes } from './authority.js'
 import type { Validity } from './certificate.js'
@@ -24,8 +27,8 @@ export function renewalAtMs({ notBeforeMs, notAfterMs }: Validity, chance: numbe
 }
 
 /**
- * True for one renewal in each half of a lifetime. The others keep the key, because a machine that is put back to a snapshot
- * from before a change of key disagrees with the cluster about that key.
+ * Whether this renewal should also replace the key, which happens once in each half of a lifetime. Other renewals keep it,
+ * because a host restored from a snapshot taken before a key change no longer has the key that the cluster has on record.
  */
 export function isKeyDue({ notBeforeMs, notAfterMs }: Validity, nowMs: number): boolean {
   const issuedMs = notBeforeMs + certificateLifetimes.backdateMs

@@ -7,7 +7,7 @@ export const sealKeyBytes = 32
 const algorithm = 'aes-256-gcm'
 const nonceBytes = 12
 const tagBytes = 16
-/** Each step leaves a buffer of this size to the collector. */
+/** The chunk size for decrypting into a caller's buffer. Each chunk allocates a temporary buffer of this size. */
 const stepBytes = 256 * 1024
 
 /** A key for `seal`. */

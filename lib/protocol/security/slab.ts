@@ -3,8 +3,9 @@ const slabBytes = 32 * 1024
 const pieceBytesMax = slabBytes / 8
 
 /**
- * Memory for small byte strings that live long and end in the order of their making, such as log entries. In Node's shared pool,
- * each of them would keep several kilobytes of its short-lived neighbours alive, and that growth causes full garbage collections.
+ * A slab allocator for small, long-lived buffers that are freed in the order of their allocation, such as Raft log entries. In
+ * Node's shared Buffer pool, each would keep several kilobytes of short-lived neighbours alive, and that growth causes full
+ * garbage collections.
  */
 export class Slab {
   #bytes = Buffer.alloc(0)

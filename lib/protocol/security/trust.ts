@@ -32,7 +32,7 @@ export interface Shown {
 export type KeyRecords = (node: string, key: string) => boolean
 export const noRecords: KeyRecords = () => false
 
-/** What a manager knows about access keys. Other peers take no links from them. */
+/** A manager's lookups for clients that connect with an access key. Other peers do not accept such clients. */
 export interface KeyDesk {
   /** The certificates that lead from the roots to the anchor with this TLS server name. Undefined for any other name. */
   chainFor(serverName: string): readonly Uint8Array[] | undefined
@@ -62,7 +62,8 @@ export function identifyPeer(
   }
   const leaf = readCertificate(certificate)
   const { cluster, name } = leaf.subject
-  // No root has issued this certificate, and none of its fields counts. The manager admits the link by the key's record.
+  // An access key's certificate is self-signed, so none of its fields is trusted. The manager admits the link by the key's
+  // record.
   if (leaf.subject.unit === 'key' && desk !== undefined && theirSide === 'dialler' && trust.type === 'roots') {
     const namespace = desk.namespaceOf(leaf.fingerprint)
     return { node: '', role: 'key', cluster: trust.cluster, key: leaf.fingerprint, ...(namespace !== undefined && { namespace }) }
@@ -75,7 +76,8 @@ export function identifyPeer(
   }
   if (trust.type === 'roots' && cluster !== trust.cluster) throw otherCluster(trust.cluster, cluster)
   const role = roleOf(leaf)
-  // A certificate from a clock that was ahead begins in the future. Its worker needs a link to renew it, so the record vouches.
+  // A certificate issued by a clock that was ahead is not yet valid. Its worker needs a link to renew it, so accept it if the key
+  // is in the node's record.
   const isEarly = role === 'worker' && nowMs < leaf.notBeforeMs && isOnRecord(name, leaf.fingerprint)
   // Check the leaf before the chain, because a wrong clock shows there first.
   for (const validity of [leaf, anchor]) checkTime(validity, isEarly ? leaf.notBeforeMs : nowMs)
@@ -100,7 +102,7 @@ const behindMs = 23 * 3_600_000
 
 const again = 'a worker joins again on its directory with a join string, and a manager is started again'
 
-/** @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE: expired, not-yet-valid (by more than `behindMs`) */
+/** @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE: expired, not-yet-valid (by more than `clockLagMaxMs`) */
 export function checkTime({ notBeforeMs, notAfterMs }: Validity, nowMs: number): void {
   const clock = `this machine’s clock says ${iso(nowMs)}`
   if (nowMs + behindMs < notBeforeMs)

@@ -1,5 +1,7 @@
 /**
- * (tables, command) → outcome and changes. Pure and deterministic: replicas that apply the same commands stay equal byte for byte.
+ * The step of the replicated state machine: applies one committed Raft command, a list of operations, to the in-memory tables
+ * that hold the cluster's state. Every manager runs it, so it must be deterministic: the same commands give the same tables, byte
+ * for byte. It also stores each outcome under its request id, so that a retried write applies only once.
  * Source: Docker Swarm's task model.
  */
 
@@ -23,8 +25,9 @@ export interface ApplyResult {
 }
 
 /**
- * Applies one committed command atomically at raft index `index`. If an operation is refused, the outcome gives the reason.
- * A `requestId` among the last `requestsRetained` changes nothing: a retry gets the first outcome, and another request is rejected.
+ * Applies one committed command atomically at Raft index `index`. If an operation is refused, the outcome gives the reason. If
+ * the `requestId` is among the last `requestsRetained`, nothing changes: a retry gets the first outcome, and a different request
+ * that reuses the id is rejected.
  * @throws {SkeinBug} only when our own invariants are broken
  */
 export function applyCommand(tables: Tables, command: StoreCommand, index: number, term = 0): ApplyResult {
@@ -40,6 +43,7 @@ export function applyCommand(tables: Tables, command: StoreCommand, index: numbe
   return { outcome, changes }
 }
 
+/** Applies the operations in order. If one throws a `SkeinError`, rolls all of them back and returns it as the outcome. */
 export function tryApplyOps(draft: StoreDraft, ops: readonly Op[]): CommandOutcome {
   try {
     for (const op of ops) operationOf(op).apply(draft, op)
@@ -52,6 +56,7 @@ export function tryApplyOps(draft: StoreDraft, ops: readonly Op[]): CommandOutco
   }
 }
 
+/** Stores the outcome in the ring buffer of recent requests. */
 function remember(tables: Tables, { requestId: id, fingerprints }: StoreCommand, outcome: CommandOutcome): void {
   const { counters, cluster } = tables
   const stored = outcome.ok ? outcome : storedRejection(outcome, levelOf(cluster))
@@ -60,7 +65,10 @@ function remember(tables: Tables, { requestId: id, fingerprints }: StoreCommand,
   tables.write({ kind: 'counters', key: '', record: withRequest(counters) })
 }
 
-/** Managers of all releases at this level must store the same bytes. They may word messages differently, or know no reasons. */
+/**
+ * Drops the parts of an error that differ between releases, because all managers at one feature level must store the same bytes.
+ * Messages may be worded differently, and older releases lack `detail.reason`.
+ */
 function storedRejection({ code, message, detail }: Extract<CommandOutcome, { ok: false }>, level: number): CommandOutcome {
   return { ok: false, code, message: level < 2 ? message : '', detail: level < 7 ? legacyDetail(code, detail) : detail }
 }

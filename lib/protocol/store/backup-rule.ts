@@ -1,9 +1,13 @@
-/** What a backup does with the rows of a kind, and the parts from which resources build their rules. */
+/**
+ * A backup rule says how one kind of row in the replicated store is converted when it is saved to a backup, and when it is
+ * restored into a new cluster. The helpers cover the common cases: raising versions, and re-encrypting (sealing) secret values
+ * with the new cluster's key.
+ */
 import { SkeinError } from '../../base/errors.js'
 
 /** Both functions return undefined to leave the row out. */
 export interface BackupRule<Key, Item> {
-  /** The record as the backup holds it. Rows arrive in the order of their codes. */
+  /** Converts a record for the backup. Rows arrive in the order of their kinds' numeric codes. */
   readonly save: (record: Item, saving: BackupRuleContext, key: Key) => Item | undefined
   /** The record as the new cluster holds it. */
   readonly restore: (record: Item, restoring: RestoreRuleContext) => Item | undefined

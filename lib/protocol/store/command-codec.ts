@@ -1,4 +1,7 @@
-/** Encodes and decodes log entries. Decoding is strict, because all replicas must refuse the same entries. */
+/**
+ * Encodes and decodes the store's commands as Raft log entries. Decoding is strict, because all replicas must refuse the same
+ * entries. A run is a batch of key-value puts: its first entry holds all the data, and each further put has a placeholder entry.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import { decode, encode } from '../../base/wire/codec.js'

@@ -1,4 +1,7 @@
-/** The operations of all resources, and the commands that carry them through the log. */
+/**
+ * Defines a command, the content of one Raft log entry, and collects the operations that it can contain. Each stored resource,
+ * such as services or nodes, declares its own operations, which are looked up here by name.
+ */
 
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'

@@ -1,11 +1,14 @@
-/** Events and audit entries show the wall clock, although the leader's time stays ahead after a corrected jump. Pure. */
+/**
+ * Chooses the timestamp that events and audit entries display. A command's `atMs` never goes back, so it stays ahead after the
+ * leader's clock has jumped forward and been corrected. In that case the wall clock is stored too.
+ */
 import { levelOf } from '../../model/level.js'
 import type { StoreView } from './view.js'
 
-/** People do not notice less, and the clocks of two leaders often differ by this much. */
+/** The smallest difference worth recording. People do not notice less, and the clocks of two leaders often differ by this much. */
 export const displayAheadMs = 1_000
 
-/** The field of an event or an audit entry that gives its time to people, if that differs from `atMs`. */
+/** Returns `{ wallMs }` if `atMs` is noticeably ahead of it, from feature level 8. Otherwise returns no field. */
 export function displayTime(
   view: StoreView,
   { atMs, wallMs = atMs }: { readonly atMs: number; readonly wallMs?: number | undefined },

@@ -1,4 +1,7 @@
-/** The writes of one command. Keeps each row's previous value, to roll back on rejection and report one change per object. Pure. */
+/**
+ * The transaction in which one Raft command changes the replicated tables. Writes take effect at once. The draft keeps each row's
+ * previous value, to roll back if the command is rejected and to report one change per object to watchers.
+ */
 
 import type { CommandHead } from '../../model/command.js'
 import { rowKinds, type StoreRow } from './rows.js'
@@ -11,9 +14,9 @@ export class StoreDraft {
   readonly version: number
   /** Raft term of the command. */
   readonly term: number
-  /** See `CommandHead.atMs`. */
+  /** The leader's time for the command, which never goes back. */
   readonly atMs: number
-  /** See `CommandHead.wallMs`. */
+  /** The leader's wall clock if the command carries it, otherwise `atMs`. */
   readonly wallMs: number
   /** See `CommandHead.by`. */
   readonly by: string
@@ -21,7 +24,7 @@ export class StoreDraft {
   result: number | undefined
   /** Previous values of the rows, in the order of their first write. */
   readonly #was: StoreRow[] = []
-  /** Each with the number of rows that were written before it. */
+  /** The callbacks of `onUndo`, each with the number of rows that were written before it. */
   #undoers: [rows: number, undo: () => void][] | undefined
   readonly #touched = new Map<StoreRow['kind'], Set<StoreRow['key']>>()
 

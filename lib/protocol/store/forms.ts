@@ -1,4 +1,7 @@
-/** The parts from which a resource builds the stored form of its rows. */
+/**
+ * Combinators that define how the store's records are serialised in snapshots. A `Form` packs a value into a compact, mostly
+ * positional representation for msgpack, and validates it when unpacking.
+ */
 import { anything, array, badMessage, natural, type Reader, record, string } from '../../base/wire/decode.js'
 
 export interface Form<T> {

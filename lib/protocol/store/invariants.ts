@@ -1,4 +1,7 @@
-/** What must hold in the tables after every command; checked after a restore and by the tests. */
+/**
+ * Checks the consistency of the replicated tables: that indexes match their records, and that references such as a task's spec
+ * and node exist. These invariants must hold after every command. They are checked after a restore and by the tests.
+ */
 
 import { setImmediate } from '../../base/timers.js'
 import { levelOf } from '../../model/level.js'

@@ -33,7 +33,7 @@ export class LeaderTime {
     return Math.max(this.#clock.wallMs(), this.#extrapolated())
   }
 
-  /** Converts a time of this clock, such as the end of a key, to the wall clock that an app compares it with. */
+  /** Converts a time of this clock, such as a key's expiry, to the wall clock that an app compares it with. */
   onWallClock(atMs: number): number {
     const aheadMs = this.peek() - this.#clock.wallMs()
     return aheadMs > jitterMs ? atMs - aheadMs : atMs

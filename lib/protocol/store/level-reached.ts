@@ -1,3 +1,7 @@
+/**
+ * Keeps operations out of the Raft log until every manager can apply them. The cluster's feature level is the set of features
+ * that all its managers support, and each operation declares the level that it needs.
+ */
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
@@ -60,7 +64,7 @@ export function levelRejection(
   return { error, isPassing: because.every(({ why }) => why === 'unknown') }
 }
 
-/** A feature that writes nothing to the log states its need itself. */
+/** The level that an operation needs. A feature that writes nothing to the log passes a `LevelRequirement` instead. */
 function needOf(op: Op | LevelRequirement): LevelRequirement {
   if (!('op' in op)) return op
   const { level, needs } = operationOf(op)

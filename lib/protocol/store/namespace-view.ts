@@ -1,4 +1,4 @@
-/** The look-ups of a view, cut to what one call may see. Handlers find objects only through these. Pure. */
+/** Restricts the store's lookups to the namespaces that one API call may see. Handlers find objects only through this view. */
 
 import type { Task } from '../../model/tasks/task.js'
 import { canSee, type InNamespace, type Visibility } from '../../model/tenants/namespace.js'

@@ -1,4 +1,8 @@
-/** How a resource declares an operation: its fields in the log, its level, and what it does to the tables. */
+/**
+ * Helpers for declaring an operation, one change to the replicated tables within a Raft log entry. A declaration gives its fields
+ * (as readers, which validate decoded values), the feature level that it needs, and the function that applies it on every
+ * manager.
+ */
 import { object, type Read, type Reader, tagged } from '../../base/wire/decode.js'
 import type { StoreDraft } from './draft.js'
 
@@ -7,14 +11,17 @@ export type ReaderShape = Readonly<Record<string, Reader<unknown>>>
 /** The value that a shape of readers decodes. */
 export type FieldsOf<S extends ReaderShape> = Read<ReturnType<typeof object<S>>>
 
-/** A level that an operation needs, and the name by which a rejection calls the reason. */
+/** A required feature level. `what` names the feature in the error if the cluster's level is lower. */
 export interface LevelRequirement {
   readonly what: string
   readonly level: number
 }
 
 export interface OperationTraits {
-  /** The first level at which every manager knows the operation. A new operation writes down the current `releaseLevel`. */
+  /**
+   * The first feature level at which every manager knows the operation. For a new operation, use the current value of
+   * `releaseLevel`.
+   */
   readonly level: number
   /** The operation is frequent and makes no event, so its commands do not name the requester. */
   readonly isAnonymous?: true

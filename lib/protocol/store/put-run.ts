@@ -1,6 +1,7 @@
 /**
- * Applies a run of puts, one with each entry, so that each has its own version and can be refused alone. Only the first entry has
- * content. A new leader may cut a run short, and a retry then applies the rest. Deterministic.
+ * Applies a run, a batch of key-value puts in the Raft log. The first entry holds all the data, but each put is applied by an
+ * entry of its own, so that it has its own version and can be refused alone. A new leader may cut a run short, and a retry then
+ * applies the rest. Deterministic.
  */
 
 import { type NumberedId, numberedId } from '../../model/apps/put-run.js'
@@ -10,21 +11,27 @@ import { StoreDraft } from './draft.js'
 import { requestsRetained } from './resources/request/rows.js'
 import type { Tables } from './tables.js'
 
-/** Plain puts in the namespace `default`. The id is that of the first. */
+/** Unconditional puts in the namespace `default`. Their request ids are numbered consecutively, from `number`. */
 export interface PutRun extends NumberedId, Pick<CommandHead, 'atMs' | 'by'> {
   readonly fingerprints: readonly number[]
   readonly keys: readonly string[]
   readonly values: readonly Uint8Array[]
 }
 
-/** The entries of a run are encrypted as one batch, within which no snapshot is taken. So this need not be in the tables. */
+/**
+ * A run that is being applied. This state need not be in the tables, because a run's entries are encrypted as one batch, within
+ * which no snapshot is taken.
+ */
 export class OpenPutRun {
-  /** Of the puts so far. */
+  /** The outcomes of the puts applied so far. */
   readonly outcomes: CommandOutcome[] = []
   readonly #tables: Tables
   readonly #run: PutRun
   readonly #firstIndex: number
-  /** One row will stand for all puts so far. False for a retry, and after a rejection: each put then has a row of its own. */
+  /**
+   * Whether one `request` row, which detects retries, will cover all puts so far. False for a retry, and after a rejection: each
+   * put then has a row of its own.
+   */
   #isShared: boolean
 
   constructor(tables: Tables, run: PutRun, firstIndex: number) {
@@ -73,7 +80,10 @@ export class OpenPutRun {
   }
 }
 
-/** A run takes a place for each put, so the ring holds as many puts as without runs. Returns the last, which is evicted last. */
+/**
+ * Reserves one position for each put in the ring buffer of recent requests, so that batching does not change how many puts it
+ * remembers. Returns the last position, which is evicted last.
+ */
 function reserve(tables: Tables, count: number): number {
   const { counters } = tables
   const requests = counters.requests + count

@@ -76,7 +76,10 @@ export function findTask(view: NamespaceView, ref: string): Task {
   return exact ?? onlyOne('task', ref, startingWith(view.tasks(), ref, taskId), taskId)
 }
 
-/** The newest attempt in a slot. A task that runs on goes before a successor that a rollback has abandoned. */
+/**
+ * The newest task of a slot (one replica of a service). A task that is still running takes precedence over a replacement that a
+ * rollback has abandoned.
+ */
 export function newestTask(view: NamespaceView, service: string, slot: number): Task | undefined {
   const tasks = [...view.tasksOfSlot(service, slot)]
   return steadyTaskOf(tasks) ?? tasks.at(-1)

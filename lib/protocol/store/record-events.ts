@@ -1,4 +1,7 @@
-/** Derives events from a command that was applied, so that a change and its event are stored together. Pure. */
+/**
+ * Derives the entries of the cluster's event history from the rows that a Raft command has changed. It runs on every manager as
+ * part of applying the command, so a change and its events are stored together.
+ */
 
 import { type EventFacts, truncateEventText } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
@@ -24,7 +27,7 @@ export function recordEvents(draft: StoreDraft, command: StoreCommand): void {
   }
 }
 
-/** Not part of the operation, because events cannot be put back in their order if the command is refused. */
+/** Deletes a removed namespace's events. This is not part of the operation, because a rollback could not restore their order. */
 function forgetEvents({ tables }: StoreDraft, namespace: string): void {
   for (const { id } of tables.events.valuesIn(namespace)) tables.write({ kind: 'event', key: String(id), record: undefined })
 }

@@ -1,4 +1,7 @@
-/** How a resource declares its rows: their stored form, their position in a backup, and the tables that hold them. */
+/**
+ * Helpers for declaring a resource, one type of object in the replicated store, such as services or secrets. A resource declares
+ * its kinds of rows (how each is serialised, backed up and watched), the in-memory tables that hold them, and its read methods.
+ */
 
 import type { Read, Reader } from '../../base/wire/decode.js'
 import type { EventFacts, EventKind } from '../../model/event.js'
@@ -22,7 +25,7 @@ export type EmitEvent = (
 ) => void
 
 export interface KindOfRow<Key, Item, IsWatched = boolean> {
-  /** Stands for the kind on disk, and orders a snapshot. A new kind takes the next free number. */
+  /** Identifies the kind on disk, and orders the kinds in a snapshot. A new kind takes the next free number. */
   readonly code: number
   readonly key: Reader<Key>
   readonly form: Form<Item>
@@ -34,7 +37,10 @@ export interface KindOfRow<Key, Item, IsWatched = boolean> {
   readonly watchedAs?: string
   /** The records are very many, so only their top level is frozen. */
   readonly isFlat?: true
-  /** Nobody asks for one change of each row, so a draft keeps every write. That saves hashing the keys. */
+  /**
+   * A command's undo log keeps every write of such a row, instead of only the first, which saves hashing the keys. For kinds
+   * where nothing needs exactly one change per row.
+   */
   readonly keepsEveryWrite?: true
   /** Derives events from a change. All replicas must derive the same events: other rules or messages need a new level. */
   readonly events?: NoInfer<(was: Item | undefined, now: Item | undefined, emit: EmitEvent) => void>
@@ -73,7 +79,7 @@ export interface RowTable<Kind, Key, Item, Listed = RowOf<Kind, Key, Item>> {
 
 export interface ResourceDefinition<Of extends Kinds, Readers> {
   readonly kinds: Of
-  /** Makes the empty tables of one store. The members of `view` become members of `View`. */
+  /** Creates the empty tables of one store. The members of `view` become members of `StoreView`. */
   open(): {
     readonly tables: NoInfer<{
       readonly [Kind in keyof Of]: RowTable<Kind, Read<Of[Kind]['key']>, Read<Of[Kind]['form']['unpack']>, RowsOf<Of>>

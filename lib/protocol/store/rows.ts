@@ -1,4 +1,7 @@
-/** All replicated state consists of rows. A row has a kind, a key and a frozen record. Apply and snapshots work on rows. */
+/**
+ * Combines the row kinds that all resources (nodes, services, tasks and so on) declare into the store's types and lookup tables.
+ * All replicated state consists of rows, each with a kind, a key and a frozen record. Commands and snapshots work on rows.
+ */
 
 import { assert } from '../../base/assert.js'
 import type { KindOfRow, RowsOf } from './resource.js'

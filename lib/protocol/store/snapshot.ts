@@ -95,7 +95,7 @@ export async function tablesFromChunks(chunks: AsyncIterable<Uint8Array>): Promi
   return await reader.finish()
 }
 
-/** Returns the offset behind the last complete frame. */
+/** Passes each complete frame to the reader, and returns the offset after the last one. */
 function takeFrames(bytes: Buffer, reader: SnapshotReader): number {
   let at = 0
   while (at + lengthBytes <= bytes.length) {

@@ -1,4 +1,9 @@
-/** The replicated store. Raft drives it as a state machine; other modules read, submit and watch. */
+/**
+ * The cluster's replicated state, which every manager keeps in memory. Raft drives it as a state machine through `apply`,
+ * `snapshot` and `restore`. Other modules read it, watch it and, on the leader, submit commands.
+ *
+ * A "run" is a batch of key-value puts that are proposed together and take consecutive log entries.
+ */
 
 import { assert } from '../../base/assert.js'
 import { deferred } from '../../base/async/deferred.js'
@@ -39,7 +44,7 @@ export type Propose = (
   },
 ) => Promise<EntryOutcome>
 
-/** The last put of a run also has the outcomes of all. */
+/** The outcome of a run's last put also carries the outcomes of all its puts. */
 type EntryOutcome = CommandOutcome & { readonly ofRun?: readonly CommandOutcome[] }
 
 export interface StoreOptions {
@@ -336,7 +341,8 @@ export function rejectionOf({ code, message, detail }: Extract<CommandOutcome, {
 }
 
 /**
- * Builds the message for a repeated request that was refused. Stored outcomes have no message, because wording varies by release.
+ * Builds the message for a repeated request that was refused. Stored outcomes have no message, because the wording varies between
+ * skein versions.
  */
 function rejectionMessage(code: string, detail: unknown): string {
   const entries = typeof detail === 'object' && detail !== null ? Object.entries(detail) : []

@@ -1,4 +1,7 @@
-/** The tables of all resources. Only apply and restore change them, through `write`. Pure. */
+/**
+ * A manager's in-memory copy of the cluster state. It combines the tables of all resources (nodes, services, tasks and so on),
+ * and exposes their query methods on one object. Only applying a command and restoring change it, through `write`. Pure.
+ */
 
 import type { RowTable } from './resource.js'
 import * as resources from './resources/all-rows.js'

@@ -1,4 +1,7 @@
-/** The cache. See docs/guides/cache.md. */
+/**
+ * The public types and RPC declarations of the shared cache, which lives in the leader's memory and is not replicated. See
+ * docs/guides/cache.md, and `../define.ts` for the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import {

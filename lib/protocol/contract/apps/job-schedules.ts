@@ -1,4 +1,7 @@
-/** Schedules that add jobs to a queue. See docs/guides/job-schedules.md. */
+/**
+ * The public types and RPC declarations of schedules that add jobs to a queue, by a cron expression or at an interval. See
+ * docs/guides/job-schedules.md, and `../define.ts` for the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import { isScheduleId, jobSchedulesLevel, scheduleIdMessage } from '../../../model/apps/job-schedule.js'

@@ -1,4 +1,8 @@
-/** The key-value store. See docs/guides/kv.md. Programs base decisions on keys, so no read is stale unless it asks to be. */
+/**
+ * The public types and RPC declarations of `cluster.kv`, the replicated key-value store. Programs base decisions on keys, so a
+ * read returns stale data only if the caller asks for that. See docs/guides/kv.md, and `../define.ts` for the fields of a
+ * declaration.
+ */
 
 import * as v from 'valibot'
 import type { SkeinError } from '../../../base/errors.js'
@@ -201,9 +205,15 @@ export interface KV {
   increment(key: string, by?: number, o?: Call & Pick<KeyLifetime, 'ttlMs'>): Promise<number>
 }
 
-/** @internal */
+/**
+ * The most puts that a caller batches into one `kv.puts` call.
+ * @internal
+ */
 export const gatheredPutsMax = 256
-/** A larger put travels alone. Its bytes cost more than its call, and a full group must stay small enough for a slow line. @internal */
+/**
+ * A larger put is not batched. Its bytes cost more than its call, and a full batch must stay small enough for a slow connection.
+ * @internal
+ */
 export const gatheredPutBytesMax = 1024
 /** @internal */
 export const ttlMessage = `expected whole milliseconds from 1 to ${ttlMsMax} (a year)`

@@ -1,4 +1,11 @@
-/** Locks, singletons, leader work and schedules, and the leases behind them. See docs/guides/coordination.md. */
+/**
+ * The public types and RPC declarations of locks and duties: singletons, cron jobs and `onLeader` work, which each run in one
+ * process at a time.
+ *
+ * A process opens a lease and keeps renewing it. Under that lease it makes claims on names, each identified by a ticket. The
+ * leader grants a name to one claim at a time, with a fencing token (`fence`). When the lease ends, so do its claims. See
+ * docs/guides/coordination.md, and `../define.ts` for the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import {
@@ -220,6 +227,7 @@ export interface Coordination {
   cron(name: string, expression: string, work: (turn: ScheduledTurn) => unknown, o?: CronOptions): Registration
 }
 
+/** Tells a process that its claim now holds the lock or duty. */
 export interface ClaimGrant {
   readonly ticket: string
   readonly fence: number
@@ -301,7 +309,7 @@ export const leaseMethods = {
     level: 6,
     lane: 'claims',
   }),
-  /** A worker, or the holder of a schedule's ticket, starts no more work and is finishing the rest. */
+  /** Announces that a queue worker, or the holder of a cron job, starts no new work and is finishing what it has. */
   'leases.announceStop': defineMethod({
     params: v.strictObject({ ...byLease.entries, work: id }),
     result: returns<null>(),
@@ -335,7 +343,7 @@ export const leaseMethods = {
     level: 3,
     lane: 'grants',
   }),
-  /** Returns null if the claim must wait. The grant then arrives on the `lease` stream. */
+  /** Requests a lock or duty. Returns null if the claim must wait; the grant then arrives on the `lease` stream. */
   'claims.ask': defineMethod({
     params: v.pipe(
       v.strictObject({
@@ -369,7 +377,7 @@ export const leaseMethods = {
     lane: 'claims',
     isBrief: true,
   }),
-  /** Returns the run's fence, or null if this time may not start. */
+  /** Starts the cron run that is due at `forMs`. Returns its fencing token, or null if that run may not start. */
   'runs.start': defineMethod({
     params: v.strictObject({ ticket: id, forMs: timeMs }),
     result: returns<number | null>(),

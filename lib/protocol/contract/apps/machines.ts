@@ -1,4 +1,8 @@
-/** An app's replicated state machines. See docs/guides/state-machines.md. */
+/**
+ * The public types and RPC declarations of an app's replicated state machines. Each manager has its own instance of a machine (a
+ * "copy"), and applies the same commands to it. See docs/guides/state-machines.md, and `../define.ts` for the fields of a
+ * declaration.
+ */
 
 import * as v from 'valibot'
 import type { AnySnapshot, SnapshotChunks } from '../../../base/machines/snapshot-chunks.js'
@@ -147,15 +151,18 @@ export interface Replication {
   readonly machines: Machines
 }
 
-/** What `apply` or `query` gave. A failure travels as a response, because callers would retry some errors. */
+/**
+ * The outcome of `apply` or `query`. A failure is returned instead of thrown, because callers would retry some errors. `words` is
+ * its message.
+ */
 export type MachineResponse =
   /** Encoded plain data. */
   | { readonly type: 'value'; readonly data: Uint8Array }
   /** The method threw. `code` is that of the app's error. */
   | { readonly type: 'threw'; readonly words: string; readonly code?: string }
-  /** The method returned a value that cannot travel. */
+  /** The method returned a value that cannot be serialised. */
   | { readonly type: 'local'; readonly words: string }
-  /** The leader's copy has no response in time, or no longer has it. */
+  /** The leader's instance did not produce the result in time, or no longer has it. */
   | { readonly type: 'missing'; readonly words: string }
 
 const name = v.custom<string>(isMachineName, machineNameMessage)

@@ -1,4 +1,10 @@
-/** Job queues. See docs/guides/queues.md. Apps add and run jobs through `skein/queue`. */
+/**
+ * The public types and RPC declarations of job queues. Apps add and run jobs through `skein/queue`.
+ *
+ * Here a worker is an app's consumer of a queue, not a node. It reports finished attempts and takes new jobs in one
+ * `queues.exchange` call, whose `turn` token identifies the attempts that it starts. See docs/guides/queues.md, and
+ * `../define.ts` for the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { SkeinError } from '../../../base/errors.js'
@@ -210,7 +216,11 @@ export interface Queues {
   unschedule(name: string, id: string, o?: Call): Promise<boolean>
 }
 
-/** A cluster below level 6 leaves out `failuresLeft`, and takes no stacks. 0 means that the hold is already revoked. @internal */
+/**
+ * A job handed to a worker. A `failuresLeft` of 0 means that the attempt is already revoked. A cluster below feature level 6
+ * omits it, and accepts no stack traces.
+ * @internal
+ */
 export type TakenJob = readonly [
   id: string,
   data: Uint8Array,
@@ -337,7 +347,7 @@ export const queueMethods = {
         v.strictObject({
           requestId: token,
           jobs: atMost(v.custom<NewJob>(isNewJob, 'expected a job'), jobsPerCommand),
-          /** The positions of the jobs that replace their namesakes. */
+          /** The indexes of the jobs that replace an existing job with the same id. */
           replace: v.optional(atMost(count, jobsPerCommand)),
           keys: v.optional(keyChangesSchema),
         }),
@@ -345,8 +355,8 @@ export const queueMethods = {
       ),
     }),
     /**
-     * For each job: true if it is new, or else its namesake's state. Managers before 0.8.0 answer false instead. Since 0.9.0, the
-     * index of the command follows the last job, where earlier clients do not look.
+     * For each job: true if it is new, or else the state of the existing job with its id. Managers before 0.8.0 return false
+     * instead. Since 0.9.0, the command's log index follows the last job, where earlier clients ignore it.
      */
     result:
       returns<readonly (readonly (boolean | QueueJobState | number)[] | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
@@ -373,9 +383,12 @@ export const queueMethods = {
       take: v.pipe(count, v.maxValue(jobsPerCommand)),
       /** See `Lease.mayBlock`. */
       mayBlock: v.optional(v.boolean()),
-      /** If this exchange leaves a slot empty, the worker promises one with this turn. The leader may take its jobs early. */
+      /**
+       * The turn of the next exchange, which the worker promises to make if this one leaves it spare capacity. The leader may
+       * take jobs for that turn in advance.
+       */
       nextTurn: v.optional(token),
-      /** The last notes of the attempts that end. They do not enter the log. */
+      /** The final progress and log lines of the attempts that end. They are not written to the Raft log. */
       notes: v.optional(notes),
     }),
     result: returns<readonly TakenJob[]>(),
@@ -406,11 +419,11 @@ export const queueMethods = {
     level: jobSchedulesLevel,
   }),
   'queues.handover': handoverMethod,
-  /** Ends with the leader's term. An empty page is a mark. */
+  /** Streams a queue's events until the leader's term ends. An empty page is a keep-alive. */
   'queues.events': defineMethod({
     params: v.pipe(
       v.strictObject({ queue: name, after: v.optional(v.strictObject({ recording: token, index: count })) }),
-      // The field keeps its mark, because the call may be passed on to a leader of an earlier release.
+      // Restore the `?` suffix that lets an older release ignore the field, because the call may be forwarded to an older leader.
       v.transform(({ after, ...rest }) => ({ ...rest, ...(after && { 'after?': after }) })),
     ),
     result: returns<EventPage>(),
@@ -419,7 +432,7 @@ export const queueMethods = {
     ...ofApps,
     level: jobSchedulesLevel,
   }),
-  /** Wakes the worker, and names its revoked attempts. False is a mark. Ends with the leader's term. */
+  /** Wakes the worker, and lists its revoked attempts. False is a keep-alive. Ends with the leader's term. */
   'queues.follow': defineMethod({
     params: v.strictObject({
       queue: name,
@@ -436,7 +449,7 @@ export const queueMethods = {
     ...ofApps,
     lane: 'grants',
   }),
-  /** Ends when all the jobs have finished, or with the leader's term. An empty item is a mark. */
+  /** Streams the outcomes of jobs until all have finished, or the leader's term ends. An empty item is a keep-alive. */
   'queues.results': defineMethod({
     params: v.pipe(
       v.strictObject({
@@ -445,7 +458,7 @@ export const queueMethods = {
         /** For each id, the index of the caller's `queue.add` command, or 0 for the latest job with that id. */
         versions: v.optional(atMost(count, awaitedIdsMax)),
       }),
-      // The field keeps its mark, because the call may be passed on to a leader of an earlier release.
+      // Restore the `?` suffix that lets an older release ignore the field, because the call may be forwarded to an older leader.
       v.transform(({ versions, ...rest }) => ({ ...rest, ...(versions && { 'versions?': versions }) })),
     ),
     result: returns<readonly JobEnding[]>(),

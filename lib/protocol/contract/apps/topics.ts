@@ -1,4 +1,7 @@
-/** Topics. See docs/guides/kv.md. */
+/**
+ * The public types and RPC declarations of pub/sub topics. Publishers send messages to the leader, which keeps a backlog in
+ * memory, and subscribers long-poll it. See docs/guides/kv.md, and `../define.ts` for the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { BacklogPage } from '../../../model/apps/backlog-pages.js'
@@ -87,8 +90,8 @@ export const topicMethods = {
     level: 3,
   }),
   /**
-   * Without `after`, returns only the current position. With `wait`, waits for a message. It is no read of the tables, so it
-   * needs a leader with a quorum but no round of Raft.
+   * Without `after`, returns only the current position. With `wait`, waits for a message. It is not declared as a read, because
+   * it reads no tables: it needs a leader with a quorum, but no Raft round trip.
    */
   'topics.poll': defineMethod({
     params: v.pipe(
@@ -99,7 +102,7 @@ export const topicMethods = {
         /** The largest message that the subscriber accepts. Earlier releases omit it. */
         bytesMax: v.optional(count, smallMessageBytesMax),
       }),
-      // The field keeps its mark, because the call may be passed on to a leader of an earlier release.
+      // Restore the `?` suffix that lets an older release ignore the field, because the call may be forwarded to an older leader.
       v.transform(({ bytesMax, ...rest }) => ({ ...rest, 'bytesMax?': bytesMax })),
     ),
     result: returns<TopicPage>(),

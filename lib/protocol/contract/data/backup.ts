@@ -1,4 +1,7 @@
-/** Backups of the cluster's state. */
+/**
+ * The options and RPC declaration of `cluster.backup`, which streams the cluster's state as one encrypted file. `../define.ts`
+ * explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { WarningListener } from '../../../model/warning.js'
@@ -20,7 +23,10 @@ export interface BackupOptions {
 
 const bytesOf = (length: number) => v.pipe(bytes, v.length(length, `expected ${length} bytes`))
 
-/** @internal */
+/**
+ * The caller derives the key from the passphrase and sends it with its salt, so the passphrase itself is never sent.
+ * @internal
+ */
 export const backupKey = { salt: bytesOf(passphraseSaltBytes), key: bytesOf(sealKeyBytes) }
 
 /** @internal */

@@ -1,4 +1,7 @@
-/** Blobs: the files and layers that travel between nodes. See docs/concepts/internals/storage.md. */
+/**
+ * The public types and RPC declarations of `cluster.blobs`. A blob is an image layer or uploaded files, stored under its digest
+ * and replicated between nodes. See docs/concepts/internals/storage.md, and `../define.ts` for the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import { blobDigestForm, expectedBlobDigest, type ImageFacts } from '../../../model/data/blob.js'
@@ -55,12 +58,19 @@ export interface BlobLocation {
   readonly image?: ImageFacts | undefined
 }
 
-/** What needs the blobs that lack copies. Each list is cut off after a few. @internal */
+/**
+ * What depends on blobs that have no replica (`lost`) or only one (`single`). Each list has only the first few names.
+ * @internal
+ */
 export type BlobReport = Readonly<Record<'lost' | 'single', { readonly count: number; readonly first: readonly string[] }>>
 
 /** An image has up to 127 layers. @internal */
 export const digestsPerCallMax = 256
-/** More would hold up other calls on a slow line, and cost each manager on the way more memory. @internal */
+/**
+ * The largest chunk of one `blobs.write`. More would delay other calls on a slow connection, and use more memory on each manager
+ * that forwards it.
+ * @internal
+ */
 export const writeBytesMax = 2 * 1024 * 1024
 
 /** @internal */
@@ -88,7 +98,7 @@ export const blobMethods = {
     keyRole: 'clusterAdmin',
     level: 5,
   }),
-  /** Keeps the blobs from being collected, and answers with the digests that have to be sent. */
+  /** Protects the blobs from garbage collection, and returns the digests that still have to be uploaded. */
   'blobs.reserve': defineMethod({
     params: v.strictObject({
       blobs: v.pipe(v.array(v.strictObject({ digest: blobDigest, sizeBytes: count })), v.maxLength(digestsPerCallMax)),
@@ -111,7 +121,7 @@ export const blobMethods = {
     keyRole: 'deployer',
     level: 5,
   }),
-  /** Waits a few seconds for the second copies. `waiting` gives the reason why no copy is under way. */
+  /** Waits a few seconds for each blob to get a second replica. `waiting` gives the reason why no replication is in progress. */
   'blobs.await': defineMethod({
     params: v.strictObject({ digests }),
     result: returns<{ readonly state: 'safe' | 'copying' | 'lost' } | { readonly state: 'waiting'; readonly why: string }>(),

@@ -1,4 +1,7 @@
-/** Images, builds and registries. See docs/guides/images.md. */
+/**
+ * The public types and RPC declarations of `cluster.images` and `cluster.registries`: pinning tags to digests, building images,
+ * and storing registry credentials. See docs/guides/images.md, and `../define.ts` for the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { Credentials } from '../../../model/data/image.js'
@@ -133,7 +136,10 @@ const password = v.pipe(v.string(passwordMessage), v.maxLength(passwordCharsMax,
 export const imageMethods = {
   /** `explain` asks for the `warnings`. Releases before 0.5.0 refuse it with ERR_SKEIN_INVALID_OPTION. */
   'images.pin': defineMethod({
-    /** `held`: only the engines' own copy of the tag counts, and without one the tag stays unpinned. From level 8. */
+    /**
+     * With `held`, the tag is resolved only from images that the nodes' engines already have, and stays unpinned if there is
+     * none. From feature level 8.
+     */
     params: v.strictObject({ spec, explain: v.exactOptional(v.literal(true)), held: v.exactOptional(v.literal(true)) }),
     result: returns<ServiceSpec & { readonly warnings?: readonly string[] }>(),
     effect: 'read',

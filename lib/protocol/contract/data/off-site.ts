@@ -1,4 +1,8 @@
-/** Backups that leave the cluster. See docs/guides/backup.md. */
+/**
+ * The public types and RPC declarations of `cluster.backups`: encrypted backups of the cluster's state and volumes, stored in S3
+ * or a directory. One such backup is called a run. A binding records which node has the data of a volume or directory. See
+ * docs/guides/backup.md, and `../define.ts` for the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import { SkeinError } from '../../../base/errors.js'
@@ -209,7 +213,7 @@ export interface RunBinding {
   readonly services: readonly string[]
   /** The binding whose archive holds this data too: the same path or an outer directory, on the same node. */
   readonly heldBy?: string
-  /** Of a sent folder: at its node's last check, no task had changed it. */
+  /** For a folder that a deploy uploaded: no task had changed it at its node's last check. */
   readonly isUnchanged?: boolean
 }
 
@@ -259,7 +263,7 @@ export type GroupItem =
     }
   | { readonly type: 'end' }
 
-/** These messages repeat no value. */
+/** Custom messages keep the rejected value, which may be a credential, out of errors. */
 const secret = v.optional(v.pipe(v.string('expected a text'), v.maxLength(8_192, 'expected at most 8,192 characters')))
 const url = v.pipe(v.string(), v.maxLength(4_400))
 const retentionCount = v.pipe(count, v.maxValue(10_000))
@@ -270,7 +274,10 @@ const writes = { ...ofAdmin, result: returns<null>(), effect: 'write' } as const
 /** @internal */
 export const offSiteMethods = {
   'backups.plan': defineMethod({ ...reads, result: returns<RunPlan>() }),
-  /** One state of the binding's data, and of the data that belongs with it. With `mustCopy`, also idle data is copied first. */
+  /**
+   * Streams a consistent archive of the binding's data, and of the data that belongs with it. With `mustCopy`, even idle data is
+   * snapshotted first.
+   */
   'backups.data': defineMethod({
     ...ofAdmin,
     params: v.strictObject({ name: url, mustCopy: v.boolean() }),

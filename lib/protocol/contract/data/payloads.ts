@@ -1,4 +1,7 @@
-/** Secrets and configs. A worker cannot request them. It receives those that its tasks need with its assignments. */
+/**
+ * The public types and RPC declarations of secrets and configs, together called payloads. A worker cannot request them: the
+ * leader sends it those that its tasks need. `../define.ts` explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { Call } from '../call.js'

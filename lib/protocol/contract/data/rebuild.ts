@@ -1,4 +1,8 @@
-/** Bringing data back from an off-site run, and rehearsals. */
+/**
+ * The public types and RPC declarations of `cluster.rebuild`, which restores volume data from an off-site backup (a "run") during
+ * disaster recovery. A rehearsal is a test restore, in which services stay paused. `../define.ts` explains the fields of a
+ * declaration.
+ */
 
 import * as v from 'valibot'
 import type { ServiceRef } from '../../../model/service-ref.js'
@@ -116,7 +120,7 @@ export const rebuildMethods = {
     effect: 'read',
     stale: 'refused',
   }),
-  /** Takes all archives of the run. */
+  /** Plans where the data goes. `archives` lists all volume archives in the backup. */
   'rebuild.plan': defineMethod({
     ...forAdmins,
     params: v.strictObject({ archives: v.array(archive) }),

@@ -1,4 +1,8 @@
-/** The methods behind `stacks.pull`, `stacks.build`, and removals that remember a stack's services. */
+/**
+ * RPC declarations for what the cluster stores about a stack apart from its current services: the images that `stacks.pull` and
+ * `stacks.build` prepared for the next deploy, and the specs of removed services. A release is one deploy of the stack.
+ * `../define.ts` explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -40,6 +44,6 @@ export const stackMemoryMethods = {
     ...write,
     params: v.strictObject({ stack: shortText, specs: list(spec), forget: list(shortText) }),
   }),
-  /** Begins a removal that remembers the services. It overtakes the deploys that have begun. */
+  /** Begins removing a stack while retaining the specs of its services. It supersedes any deploy in progress. */
   'stacks.down': defineMethod({ ...write, params: v.strictObject({ stack: shortText, keepsHistory: v.boolean() }) }),
 }

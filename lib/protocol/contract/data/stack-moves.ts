@@ -1,4 +1,8 @@
-/** Moving a stack in Compose mode, and restoring its project files. See docs/guides/from-swarm-or-compose.md. */
+/**
+ * The public types and RPC declarations for moving a stack in Compose mode, whose services all run on one node, to another node,
+ * and for restoring its project files from a backup. See docs/guides/from-swarm-or-compose.md, and `../define.ts` for the fields
+ * of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { WarningListener } from '../../../model/warning.js'
@@ -59,7 +63,7 @@ export const stackMoveMethods = {
     result: returns<{ readonly node: string; readonly offset?: number; readonly warnings?: readonly string[] }>(),
     audit: 'always',
   }),
-  /** Takes the frames of the files. Empty data completes them. */
+  /** Uploads the next chunk of the files. Empty data completes the upload. */
   'stacks.feedFiles': defineMethod({
     ...writes,
     params: v.strictObject({

@@ -1,4 +1,7 @@
-/** The built-in registry. See docs/guides/images.md. */
+/**
+ * The public types and RPC declarations of the built-in image registry. It stores an image's configuration and layers on the
+ * nodes as blobs, which are addressed by digest. See docs/guides/images.md, and `../define.ts` for the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import { defineMethod, returns } from '../define.js'

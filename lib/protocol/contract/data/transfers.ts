@@ -1,4 +1,8 @@
-/** Moving, copying, exporting and restoring the data of volumes. */
+/**
+ * The public types and RPC declarations for moving, snapshotting, exporting and restoring the data of volumes. The API calls a
+ * snapshot a "copy". A volume or host path is "bound" to the node that has its data. `../define.ts` explains the fields of a
+ * declaration.
+ */
 
 import * as v from 'valibot'
 import type { RestoreLeg, TransferKind, TransferPhase } from '../../../model/data/transfer.js'
@@ -203,7 +207,7 @@ const forDeployers = { access: 'operators', keyRole: 'deployer', level: 5 } as c
 const begins = { ...forDeployers, result: returns<VolumeTransfer>(), effect: 'write' } as const
 const streams = { ...forDeployers, result: returns<Uint8Array>(), effect: 'stream', servedBy: 'leader' } as const
 
-/** Digests for 256 GiB of an export that is continued. */
+/** The size limit of `have`, the digests of what a resumed export has already received. It is enough for 256 GiB. */
 export const haveBytesMax = 4 * 1024 * 1024
 export const feedBytesMax = 1024 * 1024
 
@@ -284,7 +288,7 @@ export const transferMethods = {
     effect: 'write',
     target: ['name'],
   }),
-  /** Frames with what the upload has already. The pieces of `volumes.feed` then begin at 0. */
+  /** Streams a description of the data that the upload already has. The offsets of `volumes.feed` then start at 0. */
   'volumes.inventory': defineMethod({ ...streams, params: v.strictObject({ id: shortText }) }),
   /** Empty data completes the upload. */
   'volumes.feed': defineMethod({
@@ -295,7 +299,10 @@ export const transferMethods = {
     target: ['id'],
     audit: 'refusals',
   }),
-  /** Called by the node `ref` before it writes a pass, or without `pass` before it deletes a data copy. */
+  /**
+   * Called by the node `ref` for permission before it writes a pass (one round of copying), or, without `pass`, before it deletes
+   * a copy of the data.
+   */
   'volumes.confirm': defineMethod({
     params: v.strictObject({ ref: shortText, id: shortText, pass: v.optional(v.number()) }),
     result: returns<boolean>(),

@@ -1,4 +1,8 @@
-/** Volumes, and the nodes that hold their data. */
+/**
+ * The public types and RPC declarations of `cluster.volumes`. A volume is "bound" to the node that has its data, and its tasks
+ * run there. A slot is one replica of a service, such as `db.1`. Sent files are those that a deploy uploaded. `../define.ts`
+ * explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import { type DataFate, type DataOperation, dataOperations } from '../../../model/data/fates.js'
@@ -105,7 +109,7 @@ export interface Volumes extends VolumeTransfers {
   remove(name: string, o?: WarningCall & { readonly force?: boolean | undefined }): Promise<void>
 }
 
-/** A path, with the name of a service and a slot. */
+/** A volume's name. It may be long, because it can consist of a path, a service name and a slot. */
 const name = v.pipe(v.string(), v.nonEmpty('expected at least one character'), v.maxLength(4_400))
 
 const changed = { paths: v.pipe(v.array(v.string()), v.maxLength(reportedPathsMax), v.readonly()), count: v.number() }

@@ -1,4 +1,7 @@
-/** The audit trail. See docs/guides/events.md. */
+/**
+ * The public type and RPC declarations of the audit trail, which records who changed what and which calls were refused. See
+ * docs/guides/events.md, and `../define.ts` for the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { AuditFacts } from '../../../model/tenants/audit.js'

@@ -35,7 +35,10 @@ const logEntry = v.object({
   count: v.number(),
 })
 
-/** What a peer says about itself. @internal */
+/**
+ * One peer's part of a bug report: process details, Raft metrics and recent log lines.
+ * @internal
+ */
 export const peerReportSchema = v.object({
   name: text,
   process: fields,

@@ -1,4 +1,7 @@
-/** The cluster's history. See docs/guides/events.md. */
+/**
+ * The public types and RPC declaration of `cluster.events`, the history of what has happened in the cluster. See
+ * docs/guides/events.md, and `../define.ts` for the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { EventFacts } from '../../../model/event.js'

@@ -1,4 +1,7 @@
-/** Matches lines of logs, and bounds how many of them a response holds. Nodes and the leader share it. Pure. */
+/**
+ * Searches task logs: filters lines by text, time and stream, and limits how many a response holds. It runs on each node and on
+ * the leader, and does no I/O. A trace is a multi-line stack trace.
+ */
 
 import { jsonLine, jsonText, mayShow, piecesMax, plainText, TraceFinder } from '../../../model/tasks/log-text.js'
 import type { UnitLogLine } from '../../../model/tasks/task-io.js'
@@ -19,7 +22,10 @@ export function isSearch({ grep, untilMs, head }: LogRequest): boolean {
   return grep !== undefined || untilMs !== undefined || head !== undefined
 }
 
-/** Holds the response to a search. No narrower time could reach the rest of one millisecond, so only its size is bounded. */
+/**
+ * Creates the buffer for a search's results. A search of a single millisecond has no line limit, only a size limit, because the
+ * caller could not narrow it further.
+ */
 export function searchResultBuffer<Line extends UnitLogLine>({ sinceMs, untilMs, head, tail }: LogRequest): BoundedLines<Line> {
   const limit = sinceMs !== undefined && sinceMs === untilMs ? { ...searchLimit, lines: Infinity } : searchLimit
   return new BoundedLines(limit, head ?? tail, head === undefined ? 'newest' : 'oldest')
@@ -28,8 +34,9 @@ export function searchResultBuffer<Line extends UnitLogLine>({ sinceMs, untilMs,
 export type LogFilter = Pick<LogRequest, 'grep' | 'ignoreCase' | 'sinceMs' | 'untilMs' | 'streams' | 'traces'>
 
 /**
- * The test for a line, as it was written and as the dashboard shows it. For many lines at once, false means that none matches.
- * The search is for plain text, so its time is linear whatever a user types.
+ * Returns a test that matches `grep` against a line, both as written and as the dashboard displays it. With 'lines' it is a
+ * prefilter for a block of lines: false means that none matches. The search is for plain text, so it takes linear time for any
+ * input.
  */
 export function textTest({ grep = '', ignoreCase }: LogFilter, of: 'line' | 'lines'): (text: string) => boolean {
   // Upper case, because the lower case of a Greek sigma depends on its position in the word.
@@ -48,7 +55,10 @@ export function textTest({ grep = '', ignoreCase }: LogFilter, of: 'line' | 'lin
   }
 }
 
-/** What a matcher holds of one stream. `unsent` has the lines that a later line of their trace may still bring along. */
+/**
+ * A matcher's state for stdout or stderr. `unsent` has recent lines that did not match, which are still returned if a later line
+ * of their stack trace does.
+ */
 const newStream = () => ({
   pieces: [] as UnitLogLine[],
   finder: new TraceFinder(),
@@ -132,7 +142,7 @@ export class BoundedLines<Line extends UnitLogLine> {
   #floorMs = -Infinity
   #isCut = false
 
-  /** @param tail The caller wants no more lines than this, so dropping the others is no cut. */
+  /** @param tail The number of lines that the caller asked for. Dropping lines beyond it does not set `isCut`. */
   constructor(limit: LogLimit, tail = Infinity, end: 'newest' | 'oldest' = 'newest') {
     this.sign = end === 'newest' ? 1 : -1
     this.#limit = limit

@@ -1,4 +1,7 @@
-/** The output of tasks. */
+/**
+ * The public types and RPC declaration for reading and searching the output of tasks. The leader gathers the lines from the nodes
+ * that store them. `../define.ts` explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import { isSkeinError } from '../../../base/errors.js'
@@ -94,8 +97,8 @@ export interface NodeLine extends Omit<LogLine, 'task' | 'node' | 'notice'> {
   readonly task?: string
   readonly mark?: 'begin' | 'full' | 'late'
   /**
-   * Lines up to these times may be deleted, for their age and for room. They end the response in a second mark `begin`, which a
-   * leader of 0.5.0 ignores.
+   * Lines up to these times may have been deleted, because of their age (`agedMs`) or to free disk space (`deletedMs`). They are
+   * sent at the end of the response in a second `begin` mark, which a leader of 0.5.0 ignores.
    */
   readonly agedMs?: number
   readonly deletedMs?: number
@@ -118,7 +121,11 @@ export const logMethods = {
   }),
 }
 
-/** Release 0.5.0 refuses `traces` and `coverage`. They only add to a response, so it is asked again without them. @internal */
+/**
+ * Opens a log stream, and retries without `traces` and `coverage` if they are rejected, as in release 0.5.0. Those options only
+ * add lines to a response.
+ * @internal
+ */
 export function fromAnyRelease<Line>(
   request: LogRequest,
   open: (request: LogRequest) => AsyncIterable<Line>,

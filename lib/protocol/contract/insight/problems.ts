@@ -1,4 +1,7 @@
-/** What is wrong in the cluster. See docs/guides/problems.md. */
+/**
+ * The public types and RPC declarations of problems, which are skein's built-in alerts, and of the webhook that is notified of
+ * them. See docs/guides/problems.md, and `../define.ts` for the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { Call } from '../call.js'
@@ -133,7 +136,10 @@ const ofAdmin = { access: 'operators', keyRole: 'clusterAdmin', level: 5 } as co
 
 /** @internal */
 export const problemMethods = {
-  /** The handler asks the leader itself, so that it need not wait for an election that cannot happen. `own`: it asks no one. */
+  /**
+   * The handler contacts the leader itself, so that it need not wait for an election that cannot happen. With `own`, it responds
+   * from this manager's state alone.
+   */
   'problems.list': defineMethod({
     params: v.strictObject({ own: v.exactOptional(v.boolean()) }),
     result: returns<ProblemList>(),
@@ -170,7 +176,7 @@ export const problemMethods = {
     ...ofAdmin,
   }),
   'webhook.remove': defineMethod({ params: nothing, result: returns<null>(), effect: 'write', target: [], ...ofAdmin }),
-  /** Managers without a leader ask each other, so that only one of them reports it. */
+  /** Managers without a leader query each other, so that only one of them reports the lost quorum to the webhook. */
   'webhook.alarm': defineMethod({
     params: nothing,
     result: returns<AlarmState>(),

@@ -1,4 +1,7 @@
-/** What services, nodes and tasks use, now and during the last hour. */
+/**
+ * The public types and RPC declarations of `cluster.usage`: CPU, memory and request metrics of services, nodes and tasks.
+ * `../define.ts` explains the fields of a declaration.
+ */
 
 import * as v from 'valibot'
 import type { ServiceRef } from '../../../model/service-ref.js'

@@ -1,4 +1,8 @@
-/** Assignments as they cross a link: in pieces of bounded size, with each spec once. A worker can so hold any number of tasks. Pure. */
+/**
+ * Splits an `Assignments` message, in which the leader tells a worker which tasks to run, into pieces of bounded size, and
+ * reassembles it on the worker. Each spec is sent once per message. The message size limit therefore does not limit a worker's
+ * tasks. Does no I/O.
+ */
 import { encodeLent } from '../../../base/wire/codec.js'
 import type { AssignedTask, Assignments } from './session.js'
 
@@ -19,7 +23,7 @@ const pieceBytes = 256 * 1024
 /** Generous estimate of a task without its spec, or of an id to remove. */
 const entryBytes = 128
 
-/** Tasks share a spec if they hold the same object. */
+/** Tasks that refer to the same spec object share one entry in `specs`. */
 export function* piecesOf({ set, remove, ...rest }: Assignments): Generator<AssignmentPiece, void> {
   const numbers = new Map<Spec, number>()
   let piece = emptyPiece()

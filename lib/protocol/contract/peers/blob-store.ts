@@ -1,10 +1,13 @@
-/** What the leader asks of a node's blob store, the directory in which the node holds encrypted blobs. */
+/**
+ * The leader's requests to a node's blob store, the directory in which the node keeps encrypted blobs (image layers and uploaded
+ * files).
+ */
 import * as v from 'valibot'
 import type { Validated } from '../define.js'
 import { bytes, count } from '../schemas.js'
 import { type BulkOffer, offerSchema } from './bulk.js'
 
-/** A whole copy is named by the SHA-256 of its bytes. */
+/** A complete file is named by the SHA-256 of its bytes. */
 const file = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/))
 /** An unfinished upload or copy. */
 const part = v.pipe(v.string(), v.regex(/^[0-9a-z]{1,64}\.part$/))
@@ -14,7 +17,7 @@ export const blobRequestSchema = v.variant('type', [
   v.object({ type: v.literal('list') }),
   /** Rejects unless the disk has space for this much more. */
   v.object({ type: v.literal('room'), sizeBytes: count, part: v.exactOptional(part) }),
-  /** Drops whatever the part holds from `offset` on. */
+  /** Writes `data` at `offset`, dropping whatever the partial file had from there on. */
   v.object({ type: v.literal('append'), part, offset: count, data: bytes }),
   v.object({ type: v.literal('finish'), part, file }),
   v.object({ type: v.literal('copy'), file, sizeBytes: count, from: v.array(offerSchema) }),
@@ -33,7 +36,10 @@ export type BlobStoreCaller = (node: string, request: BlobStoreRequest, signal: 
 /** The parameters for reading from a blob store. */
 export const blobReadSchema = v.object({ name, offset: count })
 
-/** Every member may read from every blob store. The bytes are encrypted, and their names cannot be guessed. */
+/**
+ * A fixed ticket, so that every node can read every blob store through the bulk transport. The bytes are encrypted, and the file
+ * names cannot be guessed.
+ */
 export const blobStoreTicket = 'shelf'
 
 export function blobStoreOf({ id, address }: { readonly id: string; readonly address: string }): BulkOffer {

@@ -1,11 +1,14 @@
-/** Streams of bulk bytes between any two nodes. They apply back-pressure, and heartbeats do not wait for them. */
+/**
+ * The interface for streaming large data, such as blobs and volume contents, between any two nodes. One node registers a source
+ * and gets an offer, with which another node reads or writes. The streams apply backpressure, and do not delay heartbeats.
+ */
 import * as v from 'valibot'
 
 const short = v.pipe(v.string(), v.maxLength(255))
 
 export const offerSchema = v.object({ node: short, address: short, ticket: short })
 
-/** Leads to bytes on a node. The ticket is the only proof of the right to them, so pass it only to the node that needs it. */
+/** Identifies a source on a node. Anyone with the ticket can use the source, so pass it only to the node that needs it. */
 export interface BulkOffer {
   readonly node: string
   /** '' if the node only dials out. */
@@ -13,7 +16,7 @@ export interface BulkOffer {
   readonly ticket: string
 }
 
-/** What stands behind an offer. The parameters come from another node, which may be a worker: validate them. */
+/** Serves the reads and writes of an offer. The parameters come from another node, which may be a worker: validate them. */
 export interface BulkSource {
   read?(params: unknown, signal: AbortSignal): AsyncIterable<Uint8Array>
   write?(params: unknown, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<unknown>

@@ -1,4 +1,7 @@
-/** `agent.dial`, by which a manager has a node try addresses, and sends it the results that concern it. */
+/**
+ * The messages of the `agent.dial` RPC, which tests connectivity between nodes. A manager asks a node to connect to (dial) other
+ * nodes' addresses, and sends it the earlier results that concern it. A `fault` is the reason why a connection failed.
+ */
 import * as v from 'valibot'
 
 /** Allows for two lost SYNs, which Linux repeats after 1 and 3 s. */
@@ -22,7 +25,7 @@ export const dialRequestSchema = v.object({
   ),
 })
 
-/** In the order of the targets. Null for an attempt that says nothing about the address. */
+/** One result for each target, in order. Null if the attempt was inconclusive. */
 export const dialResponseSchema = v.array(v.nullable(v.object({ fault })))
 
 export type DialRequest = v.InferOutput<typeof dialRequestSchema>

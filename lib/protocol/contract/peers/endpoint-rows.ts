@@ -1,4 +1,7 @@
-/** Gossip rows with the addresses of tasks. Only a task's node writes its row. Each network has its own gossip scope. */
+/**
+ * The format of the records (rows) in which nodes gossip the addresses of their running tasks. Only a task's node writes its row.
+ * Each network has its own gossip scope, a set of rows that are replicated together.
+ */
 
 import { parseHostPort } from '../../../base/host-port.js'
 import {
@@ -48,7 +51,7 @@ export interface EndpointRow extends InNamespace {
   readonly isFailing?: boolean
 }
 
-/** Tasks of one service whose rows would be the same. Its key means nothing. */
+/** One row that replaces the identical rows of many tasks of a service. Its key is arbitrary. */
 export interface BundleRow {
   readonly service: string
   readonly row: EndpointRow
@@ -56,7 +59,10 @@ export interface BundleRow {
   readonly runs: readonly SlotRun[]
 }
 
-/** `count` tasks of one generation, whose slots are `step` apart. The scheduler deals slots in turn, so a node has few runs. */
+/**
+ * A compact list of `count` tasks of one generation, whose slots (replica numbers) are `step` apart. The scheduler assigns slots
+ * round-robin, so a node needs few runs.
+ */
 export type SlotRun = readonly [first: number, step: number, count: number, generation: number]
 
 /** This many tasks fit a row even if no two share a run. */

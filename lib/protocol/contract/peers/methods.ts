@@ -1,14 +1,21 @@
-/** The methods that peers call on each other, apart from the control methods. */
+/**
+ * The access rules of the internal RPC methods that peers call on each other. The methods behind the public API are declared
+ * elsewhere.
+ *
+ * A `newcomer` has no certificate yet, a `returning` node has one from a retired root CA, and a `demoted` node still has a
+ * manager's.
+ */
 import type { CallLane } from '../call.js'
 import { accessPresets, type RoleScopes } from '../principal.js'
 
 export interface LinkMethod {
+  /** The roles that may call the method, on `any` node or only on their `own`. */
   readonly scopes: RoleScopes
-  /** Default `other`. */
+  /** The class of calls whose in-flight limit it shares. Default `other`. */
   readonly lane?: CallLane | undefined
   /** The peers that may receive the method, apart from managers. Calls to managers carry secrets, roots and assignments. */
   readonly alsoSentTo?: 'workers' | 'anybody'
-  /** Its streams get a larger window. */
+  /** Its streams get a larger flow control window. */
   readonly isBulk?: true
 }
 

@@ -1,4 +1,7 @@
-/** The leader's requests to the proxies. */
+/**
+ * The leader's requests to a node's proxy, the process that passes incoming connections to tasks. They are sent with the
+ * `agent.proxy` RPC.
+ */
 import type { CanaryReport } from '../../../model/tasks/canary.js'
 import type { TaskPort } from '../../../model/traffic/port.js'
 

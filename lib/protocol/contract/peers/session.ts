@@ -1,3 +1,7 @@
+/**
+ * The protocol between a node's agent and the leader. The agent opens a session, keeps it alive with heartbeats, receives its
+ * assignments (the tasks to run and what they need), and reports task states.
+ */
 import type { GenericIds } from '../../../model/nodes/generic.js'
 import type { NodeDescription } from '../../../model/nodes/node.js'
 import type { RoutedPlan } from '../../../model/routed/plan.js'
@@ -46,7 +50,10 @@ export interface BeatResponse {
   readonly observe?: 'fresh' | 'recent'
 }
 
-/** What a worker cannot say about its tasks. Times are ages, because the clocks of two peers are never compared. */
+/**
+ * Tells the leader when a worker could not observe its tasks. Times are given as ages, because the clocks of two peers are never
+ * compared.
+ */
 export interface ObservationReport {
   /** The drivers' last answered pings were sent this long before the reply to the previous heartbeat arrived. */
   readonly lagMs: number
@@ -105,7 +112,7 @@ export interface AssignedTask {
   /** The task's recorded terminal state. An ended task never runs again, but its logs stay readable until it is removed. */
   readonly ended?: TaskState
   readonly spec: ResolvedServiceSpec['task']
-  /** The slot has volumes of its own on some node, so the task needs an admission even if it mounts nothing. */
+  /** The slot has volumes of its own on some node, so the worker must call `volumes.admit` even if the task mounts nothing. */
   readonly hasSlotVolumes?: boolean
   /** See `labelledParts`. Absent if there are none. */
   readonly labelled?: readonly string[]
@@ -151,7 +158,10 @@ export interface Assignments {
   /** Configs follow the same rules as secrets. */
   readonly configs?: readonly AssignedPayload[]
   readonly dropConfigs?: readonly string[]
-  /** Changes to the catalog, under the name that every release sends. A `complete` message without it empties the catalog. */
+  /**
+   * Changes to the catalog, the list of routes and reachable tasks. A `complete` message without it empties the catalog. The
+   * field is named `routes` because every release sends it under that name.
+   */
   readonly routes?: CatalogUpdate
   /** The plan of routed networks, when it has changed. Null, or a `complete` message without it, means that there is none. */
   readonly routedPlan?: RoutedPlan | null

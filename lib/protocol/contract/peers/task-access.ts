@@ -1,4 +1,7 @@
-/** Requests that the leader passes on to the node of a running task: commands, files and stats. */
+/**
+ * The requests that the leader forwards to the node of a running task, and their responses: exec, attach, copying files, and
+ * stats.
+ */
 import * as v from 'valibot'
 import type { Validated } from '../define.js'
 
@@ -47,7 +50,7 @@ export const taskRequestSchema = v.variant('type', [
   // Null ends the input.
   v.object({ type: v.literal('input'), id, item: v.nullable(v.union([piece, size])) }),
   v.object({ type: v.literal('stats') }),
-  // From level 8. An archive travels as a command's output or input.
+  // From feature level 8. `read` and `write` transfer an archive in `output` and `input` messages.
   v.object({ type: v.literal('attach'), id, hasInput: v.boolean() }),
   v.object({ type: v.literal('stat'), path }),
   v.object({ type: v.literal('read'), id, from: path }),

@@ -1,4 +1,7 @@
-/** The gossip rows with a node's usage, and the metrics that a manager fetches on demand. Earlier releases ignore both tables. */
+/**
+ * The formats and validation of usage metrics: the records (rows) in which each node gossips its usage per service, and the
+ * details that a manager fetches on demand. Earlier releases ignore both gossip tables.
+ */
 
 import {
   array,
@@ -14,12 +17,15 @@ import {
 } from '../../../base/wire/decode.js'
 import { bucketsMax, type TaskMetrics, type TrafficSample, type UsageRow } from '../../../model/tasks/usage.js'
 
-/** Has a `UsageRow` under the id of each service with metrics on the node. A row is rewritten only when its metrics move. */
+/** Has a `UsageRow` under the id of each service with metrics on the node. A row is rewritten only when its metrics change. */
 export const usageTable = 'usage'
 /** Has one `MeterRow` for each node, with the key ''. */
 export const meterTable = 'meter'
 
-/** Confirms that all usage rows of the node are still true. Gossip delivers a node's rows in the order of their writing. */
+/**
+ * A heartbeat that confirms that all usage rows of the node are still current. Gossip delivers a node's rows in the order in
+ * which they were written.
+ */
 export interface MeterRow {
   readonly count: number
   /** The next confirmation follows within this time. Absent while the node has no usage rows. */
@@ -39,7 +45,7 @@ export interface ObservedRows<T> {
 export type UsageRequest =
   /** To any node. */
   | { readonly type: 'tasks'; readonly services: readonly string[] }
-  /** To a manager: its hour of a node, or else of the sum of the services. */
+  /** To a manager: the last hour's history of `node`, or else of the sum of `services`. */
   | {
       readonly type: 'hour'
       readonly services: readonly string[]

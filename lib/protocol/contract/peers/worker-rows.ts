@@ -1,4 +1,7 @@
-/** The gossip rows that a worker publishes about itself. They are hints and may be stale. Decisions are recorded in Raft. */
+/**
+ * The records (rows) in which a node gossips its task states, load and health to the managers, and their validation. They are
+ * hints and may be stale. Decisions are recorded in Raft.
+ */
 
 import {
   anything,
@@ -29,7 +32,7 @@ export const loadTable = 'load'
 export interface TaskStatusRow extends TaskStatus {
   readonly state: TaskState
   readonly exitCode?: number
-  /** See `TaskReport`. */
+  /** Distinguishes tasks that share an id. */
   readonly createdAtMs?: number
 }
 
@@ -42,7 +45,7 @@ export interface OwnHealth {
   readonly diskFreeBytes?: number
   /** Managers only: the time to write and sync the Raft log, as a moving average rounded up to whole milliseconds. */
   readonly syncMs?: number
-  /** See `NodeLoad`. */
+  /** How long the oldest unfinished write to the data directory has waited. */
   readonly writeAgeMs?: number
   /** Whether this node can exchange datagrams with other nodes. Absent if datagrams are disabled. */
   readonly datagrams?: boolean
@@ -73,7 +76,7 @@ export interface LoadRow extends OwnHealth {
   readonly tasks: number
   /** How late the process's timers are, a moving average in milliseconds. */
   readonly lagMs: number
-  /** See `NodeLoad`. Absent before release 0.7.0. */
+  /** The mean event loop lag of the last 30 s, ignoring isolated stalls. Absent before release 0.7.0. */
   readonly sustainedLagMs?: number
   /** The node's own clock when it wrote this row, in milliseconds since 1970. Absent: release 0.1.0. */
   readonly wallMs?: number

@@ -1,4 +1,7 @@
-/** Items in the order of a comparison, in chunks. Unlike `SortedTable` it needs no keys, so an item costs eight bytes. Pure. */
+/**
+ * A sorted list, stored in chunks so that an insert or delete shifts only one chunk. It orders items with a comparison function.
+ * Unlike `SortedTable` it needs no keys, so an item costs eight bytes.
+ */
 
 /** Larger chunks make each write slower; smaller chunks lengthen the chunk list. */
 const chunkItemsMax = 256
@@ -9,7 +12,7 @@ export class OrderedList<Item extends Key, Key = Item> {
   readonly #chunks: Item[][] = []
   #size = 0
 
-  /** @param compare Must tell all items apart. */
+  /** @param compare Must never return 0 for two different items. */
   constructor(compare: (a: Key, b: Key) => number) {
     this.#compare = compare
   }

@@ -1,4 +1,7 @@
-/** Every file of operations, one a line. `protocol/store/command` derives the type `Op` and the codec of the log from this list. */
+/**
+ * Lists every set of operations, the changes that a Raft log entry can make to the replicated store. `protocol/store/command`
+ * derives the type `Op` and the log's decoder from these exports.
+ */
 export { accessKeyOps } from './access-key/ops.js'
 export { auditOps } from './audit/ops.js'
 export { backupOps } from './backup/ops.js'

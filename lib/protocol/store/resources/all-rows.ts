@@ -1,4 +1,7 @@
-/** Every resource, one a line. The types `Row` and `View`, the tables, snapshots and backups are derived from this list. */
+/**
+ * Lists every resource (type of object) in the replicated store. The types `StoreRow` and `StoreView`, the tables, snapshots and
+ * backups are derived from these exports.
+ */
 export { accessKeys } from './access-key/rows.js'
 export { auditTrail } from './audit/rows.js'
 export { backups } from './backup/rows.js'

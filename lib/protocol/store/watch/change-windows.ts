@@ -1,4 +1,8 @@
-/** The recent changes, for watchers that resume. Each namespace has a window, so that a flood in one costs the others nothing. Pure. */
+/**
+ * Buffers a manager's recent store changes, so that a watcher can resume from an earlier version. Each namespace has its own
+ * buffer ("window"), so that a flood of changes in one does not evict those of the others. A tenant is any namespace but
+ * `default`. Pure.
+ */
 import { fairCap } from '../../../base/fair-cap.js'
 import { defaultNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { RecordChange } from './changes.js'
@@ -46,7 +50,10 @@ export class ChangeWindows {
     if (this.#tenantsBytes > slack * tenantWindowsBytesMax) this.#trimTenants()
   }
 
-  /** A reader whose version is older than a removal may come from a namesake, so the new window does not reach back that far. */
+  /**
+   * Opens the window of a new namespace. It does not reach back before the last namespace removal, because a reader with an older
+   * version may have watched an earlier namespace with the same name.
+   */
   created(namespace: string): void {
     this.#open(namespace, Math.max(this.#start, this.#removed))
   }

@@ -1,4 +1,8 @@
-/** Delivers changes to watchers. A watch can resume from a version, has a bounded queue, and sends periodic keep-alive marks. */
+/**
+ * Delivers a manager's store changes to watchers. A watch can resume from a version (a Raft index), has a bounded queue, and
+ * sends periodic keep-alives ("marks"). A reader that has missed changes gets a `resync`, and must list the objects again. A
+ * "window" is the buffer of one namespace's recent changes.
+ */
 
 import { BoundedQueue } from '../../../base/async/bounded-queue.js'
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
@@ -17,7 +21,10 @@ export interface StoreWatchOptions {
   readonly kinds?: readonly WatchedRowKind[]
   /** Leaves out the changes of keys that do not start with this text. */
   readonly prefix?: string | undefined
-  /** Leaves out the objects of namespaces that are not seen. Nodes belong to no namespace. The watch ends with its namespace. */
+  /**
+   * Leaves out the objects of namespaces that the caller may not see. Nodes belong to no namespace. The watch ends when its
+   * namespace is removed.
+   */
   readonly visibility?: Visibility
   /** Start after this version, taken from a list or from the last change received. Default: the current version. */
   readonly since?: number
@@ -53,7 +60,8 @@ export class Watchers {
   /** `unpublished` must hold all changes of each command in it, in the same order on every replica. */
   publish(unpublished: readonly RecordChange[], version: number): void {
     this.#version = version
-    // Every worker watches nodes, and a command may change a thousand tasks. So each audience is sorted out once for each kind.
+    // Every worker watches nodes, and a command may change a thousand tasks. So the matching watchers are computed only once for
+    // each window and kind.
     const sortedOut = new Map<string, readonly Watcher[]>()
     const readersOf = (window: string, kind: WatchedRowKind): readonly Watcher[] => {
       const key = `${kind} ${window}`
@@ -172,7 +180,10 @@ class Watcher {
     return this.#visibility === undefined || canSee(this.#visibility, change.type === 'set' ? change.object : change.was)
   }
 
-  /** The namespace was removed. A reader that is ahead of this replica watches a namesake, and goes on. */
+  /**
+   * Ends the watch, because its namespace was removed. A reader that is already past that version watches a later namespace with
+   * the same name, and continues.
+   */
   endAt(version: number): void {
     this.#isEnding ||= version > this.#since
     this.wake()
@@ -182,6 +193,7 @@ class Watcher {
     return this.#isEnding && this.#queue.peek() === undefined
   }
 
+  /** Discards the queued changes, so that the reader gets a resync next. */
   lose(): void {
     this.#lost = true
     this.#queue.drain()
@@ -189,6 +201,7 @@ class Watcher {
     this.wake()
   }
 
+  /** Schedules a keep-alive mark. */
   owe(version: number): void {
     // If the reader is still ahead when a mark is due, assume that its version comes from another cluster or a discarded log.
     if (version < this.#since) this.lose()

@@ -1,4 +1,7 @@
-/** The operations on access keys. Pure. */
+/**
+ * The Raft log operations that create and revoke access keys (client credentials with a role), and record their use. Every
+ * manager applies them deterministically. An anchor is the CA certificate by which a key's holder verifies the cluster.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, bytes, natural, oneOf, optional, string } from '../../../../base/wire/decode.js'
@@ -50,7 +53,7 @@ export const accessKeyOps = {
     const record = { id, name, role, fingerprint, anchor, createdBy, createdAtMs: atMs, version, ...limits }
     draft.write({ kind: 'accessKey', key: id, record })
   }),
-  /** Comes with the first key that pins the anchor. The leader sealed the private key. */
+  /** Submitted with the first key that pins the anchor. `sealed` is its private key, which the leader has encrypted. */
   'access.anchor': operation(
     { level: 5, fields: { id: string, certificate: bytes, sealed: bytes, root: string } },
     (draft, { id, certificate, sealed, root }) =>

@@ -1,4 +1,7 @@
-/** Checks whether an access key still counts. Pure. */
+/**
+ * Reads the replicated store to check whether an access key is expired, revoked or unknown, and to find the keys that a key has
+ * created.
+ */
 import { SkeinError } from '../../../../base/errors.js'
 import { type AccessKeyRecord, holderOf, type KeyHolder, labelOfKey } from '../../../../model/tenants/access-key.js'
 import type { StoreView } from '../../view.js'

@@ -1,4 +1,7 @@
-/** Access keys, what is left of revoked keys, and the anchors that their strings pin. */
+/**
+ * The replicated store's tables for access keys, recently revoked keys, and anchors. An anchor is the CA certificate whose digest
+ * is part of a key's string, and by which its holder verifies the cluster.
+ */
 
 import { bytes, oneOf, string } from '../../../../base/wire/decode.js'
 import { type AccessKeyRecord, type KeyAnchor, keyRoles, type RevokedKey } from '../../../../model/tenants/access-key.js'

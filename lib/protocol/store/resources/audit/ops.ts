@@ -1,4 +1,7 @@
-/** Adds entries to the audit trail. Pure. */
+/**
+ * Adds entries to the audit trail, the replicated record of who changed what and which calls were refused. Runs on every manager
+ * as it applies the Raft log.
+ */
 
 import { array, natural, object, optional, type Reader, string } from '../../../../base/wire/decode.js'
 import { type AuditFacts, auditLevel } from '../../../../model/tenants/audit.js'
@@ -28,7 +31,10 @@ export const auditOps = {
   ),
 }
 
-/** Writes past the draft, so the command must not be refused afterwards. */
+/**
+ * Adds an entry, and evicts one if the trail is full. These writes bypass the draft's undo log, so the command must not be
+ * refused afterwards.
+ */
 export function addToAudit({ tables, atMs, wallMs }: StoreDraft, fields: AuditFacts): void {
   const [id, displaced] = [tables.audit.newest + 1, tables.audit.displaced()]
   if (displaced !== undefined) tables.write({ kind: 'audit', key: displaced, record: undefined })

@@ -1,4 +1,7 @@
-/** The audit trail, by id. */
+/**
+ * Declares the audit trail in the replicated store: how an entry (who made which call, and from where) is serialised and backed
+ * up.
+ */
 
 import { number, string } from '../../../../base/wire/decode.js'
 import type { StoredAudit } from '../../../../model/tenants/audit.js'

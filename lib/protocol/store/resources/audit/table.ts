@@ -1,4 +1,7 @@
-/** The kept entries of the audit trail. They are written in the order of their ids. Pure. */
+/**
+ * The in-memory table of audit entries on each manager, indexed by id and by namespace. Its size is bounded, and it chooses which
+ * entry to evict. Entries must be written in the order of their ids.
+ */
 import { auditEntriesMax, auditShare, type StoredAudit } from '../../../../model/tenants/audit.js'
 import { namespaceOf } from '../../../../model/tenants/namespace.js'
 import { SortedTable } from '../../collections/sorted-table.js'
@@ -8,7 +11,7 @@ export class AuditTable {
   /** Key: the namespace, then the id. */
   readonly #byNamespace = new SortedTable<StoredAudit>()
   readonly #byKey = new SortedTable<StoredAudit>()
-  /** The keys of each namespace's changes, and those of its rejections, oldest first. */
+  /** Each namespace has one group for its allowed calls and one for its refused calls. A group holds keys, oldest first. */
   readonly #groups = new Map<string, Set<string>>()
   /** The groups that exceed `auditShare`. */
   readonly #large = new Set<Set<string>>()
@@ -29,7 +32,10 @@ export class AuditTable {
     return this.#byNamespace.valuesWithPrefix(`${namespace}/`, `${namespace}/${auditKey(id)}`)
   }
 
-  /** The key of the entry that must go for a new one. The largest group gives way, so that a flood displaces only its own kind. */
+  /**
+   * The key of the entry to evict for a new one, or undefined if the table is not full. It is the oldest of the largest group
+   * above `auditShare`, so that a flood evicts only its own kind, or else the oldest of all.
+   */
   displaced(): string | undefined {
     if (this.#byKey.size < auditEntriesMax) return undefined
     const oldestOf = (keys: Set<string>): string => keys.values().next().value as string

@@ -1,4 +1,7 @@
-/** Applies changes of the backup schedule, and the outcomes of runs. Pure. */
+/**
+ * The Raft log operations that change the off-site backup schedule and record the outcome of each backup (a "run"). Every manager
+ * applies them deterministically.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, object, optional, string } from '../../../../base/wire/decode.js'
@@ -14,7 +17,8 @@ export const backupOps = {
   'backups.schedule': operation(
     { level: 6, fields: { schedule: object(scheduleFields) } },
     (draft, { schedule }) => {
-      // An app may set its schedule at each start. In a rehearsal, that would write old data as the newest run.
+      // An app may set its schedule at each start. During a rehearsal (a test restore) it stays paused, or it would save old data
+      // as the newest backup.
       draft.write({ kind: 'backupSchedule', key, record: { id: key, ...schedule, isPaused: isRehearsal(draft.tables) } })
     },
     ({ schedule }) => (schedule.prune === undefined ? undefined : { what: 'a backup schedule without retention', level: 7 }),

@@ -1,4 +1,7 @@
-/** The one list of a volume's restore points. Pure. */
+/**
+ * Lists a volume's restore points from the replicated store: its snapshots on the nodes, and the off-site backups that contain
+ * it. `binding` is the name under which the store records the volume or directory.
+ */
 
 import { checksumOf, knownBackups } from '../../../../model/data/known-backups.js'
 import { type RestorePoint, restorePointsLevel } from '../../../../model/data/restore-point.js'
@@ -25,7 +28,7 @@ export function restorePointsOf(view: StoreView, binding: string): readonly Rest
   return [...snapshots, ...backupsOf(view, binding)].sort((a, b) => b.takenAt.getTime() - a.takenAt.getTime())
 }
 
-/** The first backup in that list, without the cost of building it. */
+/** The newest off-site backup that contains the volume, without building the whole list. */
 export function newestBackupOf(view: StoreView, binding: string): RestorePoint | undefined {
   const [newest] = backupsOf(view, binding)
   return newest

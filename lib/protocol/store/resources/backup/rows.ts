@@ -1,4 +1,7 @@
-/** The schedule of off-site backups, and the outcomes of their runs. */
+/**
+ * The replicated store's two records for off-site backups: the schedule, with its encrypted (`sealed`) secrets, and the history
+ * of outcomes. A `run` is the name of one backup.
+ */
 
 import { array, boolean, bytes, natural, number, object, optional, string } from '../../../../base/wire/decode.js'
 import { type BackupHistory, type ScheduleRecord, scheduleId } from '../../../../model/data/off-site.js'
@@ -47,7 +50,7 @@ export const backups = defineResource({
       backup: {
         save: (schedule, saving) =>
           unsealRecord(schedule, saving, 'the backup schedule', 'set it again (skein backups schedule)'),
-        // The new cluster may be a rehearsal beside the old one.
+        // Restore it paused, because the new cluster may be a test restore while the old one still runs.
         restore: (schedule, restoring) => ({ ...resealRecord(schedule, restoring), isPaused: true }),
       },
     }),

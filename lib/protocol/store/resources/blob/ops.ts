@@ -1,4 +1,8 @@
-/** The operations on blobs, and on the tags of the built-in registry. Pure. */
+/**
+ * The Raft log operations on the records of blobs (image layers and uploaded files, stored by digest) and on the tags of the
+ * built-in registry. The bytes are stored on nodes, a blob's `holders`. A reservation protects a blob from garbage collection
+ * until a service or tag uses it. Every manager applies these operations deterministically.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, bytes, natural, optional, string } from '../../../../base/wire/decode.js'
@@ -19,7 +23,10 @@ const usedReservedMs = 10_000
 const tagsMax = 10_000
 
 export const blobOps = {
-  /** Announces an upload to the node `uploadAt`, or keeps a stored blob for another while. An existing record keeps its key. */
+  /**
+   * Announces an upload to the node `uploadAt`, or extends a stored blob's reservation. An existing record of a stored blob, or
+   * of the same size, keeps its encryption key (`sealed`).
+   */
   'blob.reserve': operation(
     { level: 5, fields: { ...ofBlob, id: string, sizeBytes: natural, sealed: bytes, uploadAt: optional(string) } },
     (draft, { namespace, digest, id, sizeBytes, sealed, uploadAt }) => {
@@ -45,13 +52,13 @@ export const blobOps = {
     },
     () => ({ what: 'sending files and images', level: 5 }),
   ),
-  /** Ends an upload. Earlier copies, which were all lost, have other bytes and no longer count. */
+  /** Completes an upload. Any earlier replicas were lost and had different encrypted bytes, so `node` becomes the only holder. */
   'blob.store': operation({ level: 5, fields: { ...ofBlob, id: string, file: string, node: string } }, (draft, op) => {
     const was = draft.tables.blob(op.digest, op.namespace)
     if (was?.id !== op.id) throw missingBlob(op.digest)
     write(draft, { ...was, file: op.file, holders: [op.node], uploadAt: undefined, isRestored: undefined })
   }),
-  /** Skipped if the blob was collected or uploaded again. */
+  /** Records whether a node has a replica. Skipped if the blob has since been collected or uploaded again. */
   'blob.hold': operation({ level: 5, fields: { ...ofBlob, file: string, node: string, holds: boolean } }, (draft, op) => {
     const was = draft.tables.blob(op.digest, op.namespace)
     if (was?.file !== op.file) return

@@ -1,11 +1,14 @@
-/** Finds which blobs the cluster needs, and for what. Pure. */
+/**
+ * Finds which blobs (image layers and uploaded files) are still referenced by services, stack releases or pushed tags, and so
+ * must not be garbage collected. Only reads the replicated store.
+ */
 import { blobsOfTask, type StoredBlob, shortDigest } from '../../../../model/data/blob.js'
 import type { TaskTemplate } from '../../../../model/spec/service.js'
 import type { InNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreView } from '../../view.js'
 import { releasedSpecs } from '../release/queries.js'
 
-/** Something that keeps a blob. */
+/** One reference to a blob. */
 export interface BlobUse extends InNamespace {
   readonly blob: StoredBlob
   /** The service's name. Absent for a pushed tag. */
@@ -40,7 +43,7 @@ export function neededBlobs(view: StoreView): ReadonlySet<StoredBlob> {
   return new Set(Array.from(blobUses(view), ({ blob }) => blob))
 }
 
-/** What a restore did not bring back, and no node has shown since. */
+/** The uses of blobs that a restored backup did not contain, and that no node has reported since. */
 export function missingSinceRestore(view: StoreView): readonly BlobUse[] {
   return [...blobUses(view)].filter(({ blob }) => blob.isRestored)
 }

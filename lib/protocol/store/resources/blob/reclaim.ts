@@ -1,4 +1,8 @@
-/** Makes room for new images and files by dropping those of old releases. Pure. */
+/**
+ * Frees capacity when a new blob (an image layer or uploaded files) or image tag would exceed a namespace's quota or the
+ * cluster's limit. It drops blobs that are unused or that only old releases need, together with that history. Runs on every
+ * manager as part of applying a Raft command.
+ */
 
 import { blobReservedMs, type StoredBlob } from '../../../../model/data/blob.js'
 import { namespaceOf } from '../../../../model/tenants/namespace.js'
@@ -8,27 +12,29 @@ import { withLayers } from './queries.js'
 import { blobKey } from './rows.js'
 
 /**
- * An upload that no deploy has used for this long gives way after all history, because its client has probably died. A shorter
- * time fails more deploys with several slow builds; a longer time refuses the next deploy for longer.
+ * An upload that no deploy has used for this long may be dropped once all history is gone, because its client has probably died.
+ * A shorter time fails more deploys with several slow builds; a longer time refuses the next deploy for longer.
  */
 const abandonedMs = 10 * 60_000
-/** A search of all namespaces stalls apply, so each one frees this much more than the shared limit asks for. */
+/** Searching all namespaces delays applying the log, so each search frees this many more than the cluster's limit requires. */
 const sharedHeadroom = 100
 
-/** A limit of names takes only the names. Releases hold their images by digest. */
+/**
+ * Which limit was reached. At the limit on image names, only tags are dropped, because releases refer to their images by digest.
+ */
 type Sort = 'blobs' | 'names'
 type Groups = readonly (readonly StoredBlob[])[]
 
 const droppers = { blobs: dropBlobs, names: dropNames }
 
-/** Drops the namespace's history, the oldest first, until there is room. A rejection of the command brings all of it back. */
+/** Drops the namespace's history, oldest first, until `hasCapacity` holds. If the command is rejected, all of it is rolled back. */
 export function reclaimOwn(draft: StoreDraft, sort: Sort, namespace: string | undefined, hasCapacity: () => boolean): void {
   if (namespace === undefined || !canReclaimHistory(draft.tables)) return
   for (const reservedMs of [blobReservedMs, abandonedMs])
     if (!hasCapacity()) droppers[sort](draft, namespace, dispensableIn(draft, namespace, reservedMs), hasCapacity)
 }
 
-/** Makes room for one more at a limit of the whole cluster. The namespace with the most history gives way first. */
+/** Frees capacity for one more at a cluster-wide limit, starting with the namespace that has the most history. */
 export function reclaimShared(draft: StoreDraft, sort: Sort, limit: number): void {
   const { tables } = draft
   const count = (): number => (sort === 'blobs' ? tables.blobCount() : tables.imageTagCount())
@@ -41,7 +47,10 @@ export function reclaimShared(draft: StoreDraft, sort: Sort, limit: number): voi
     if (count() >= limit) droppers[sort](draft, namespace, groups, () => count() < limit - sharedHeadroom)
 }
 
-/** Blobs with the same last use go together, so no image outlives one of its layers. Oldest first. */
+/**
+ * The blobs that may be dropped, grouped by their last use, oldest first. A group is dropped together, so that no image outlives
+ * one of its layers.
+ */
 function dispensableIn({ tables, atMs }: StoreDraft, namespace: string, reservedMs: number): Groups {
   const [uses, blobs] = [lastUsesIn(tables, namespace), [...tables.blobsIn(namespace)]]
   // A reservation from before the last use belongs to a deploy that has ended.

@@ -1,4 +1,8 @@
-/** The records of blobs, and the tags of the built-in registry. A key is the namespace with the digest or the name. */
+/**
+ * The replicated store's tables for blobs (image layers and uploaded files) and for the tags of the built-in registry. They hold
+ * only metadata: a blob's bytes are on the nodes in `holders`, and `sealed` is its encrypted key. Rows are keyed by namespace and
+ * digest, or by namespace and name.
+ */
 
 import { boolean, bytes, number, string } from '../../../../base/wire/decode.js'
 import type { ImageTag, StoredBlob } from '../../../../model/data/blob.js'

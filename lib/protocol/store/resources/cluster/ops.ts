@@ -1,4 +1,7 @@
-/** The operations on the cluster record. Pure. */
+/**
+ * The Raft log operations on the single cluster record: creating it at bootstrap (`cluster.found`), and changing its settings,
+ * its root certificates and join tokens (`access`), and its feature level. Every manager applies them deterministically.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, bytes, natural, number, object, oneOf, optional, type Reader, string } from '../../../../base/wire/decode.js'
@@ -111,9 +114,9 @@ export const clusterOps = {
       level: 1,
       fields: {
         level: natural,
-        /** From level 5 on. See `Cluster.expect`. */
+        /** From level 5 on. The number of managers that bootstrapped the cluster. See `ClusterRecord.expect`. */
         expect: optional(natural),
-        /** From level 5 on. Fences begin above those of any cluster that ended before this wall time. */
+        /** From level 5 on. Fencing tokens start above those of any cluster that ended before this wall time. */
         fencesFromMs: optional(number),
       },
     },
@@ -134,7 +137,9 @@ export const clusterOps = {
       })
     },
   ),
-  /** Lets a service run during a rehearsal. Without `service`, ends the rehearsal. */
+  /**
+   * Lets a service run during a rehearsal (a test restore, in which services are paused). Without `service`, ends the rehearsal.
+   */
   'rehearsal.start': operation({ level: 6, fields: { service: optional(string) } }, (draft, { service }) => {
     const { cluster } = draft.tables
     if (cluster?.rebuild?.started === undefined)

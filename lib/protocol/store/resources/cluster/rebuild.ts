@@ -1,4 +1,8 @@
-/** What a rebuild and its rehearsal hold back. Pure. */
+/**
+ * Decides which tasks must wait after a cluster has been restored from an off-site backup (a rebuild). A task waits while its
+ * volume's data is "lost", meaning not yet restored. In a rehearsal, a test restore, services also stay paused until an operator
+ * starts them. A binding is the record of which node has a volume's data.
+ */
 
 import { isLost } from '../../../../model/data/rebuild.js'
 import { isWithin } from '../../../../model/data/transfer.js'
@@ -26,7 +30,7 @@ function isPausedForRehearsal(view: StoreView, { id, spec }: Service): boolean {
   return (parent !== undefined || !isOneOff(spec)) && !started.includes(parent ?? id)
 }
 
-/** The scheduler asks for each pending task, also years after the rebuild. */
+/** Cached for each store version, because the scheduler checks every pending task, even years after the rebuild. */
 const known = new WeakMap<StoreView, { readonly version: number; readonly lost: readonly VolumeBinding[] }>()
 
 export function lostBindings(view: StoreView): readonly VolumeBinding[] {
@@ -45,7 +49,10 @@ export function rebuildHold(view: StoreView, task: SlotRef): string | undefined 
   return lost && `waits for its ${describeData(lost.name)} to return from the backup`
 }
 
-/** A mount without a binding, such as a global service's, would show an empty directory or take the name of the volume. */
+/**
+ * The unrestored data that the task would mount. Mounts without a binding, such as a global service's, count too: they would show
+ * an empty directory or take the volume's name.
+ */
 function lostDataOf(view: StoreView, task: SlotRef): VolumeBinding | undefined {
   const data = dataOfTask(view, task)
   const own = lostBindings(view).find(({ name }) =>
@@ -53,7 +60,7 @@ function lostDataOf(view: StoreView, task: SlotRef): VolumeBinding | undefined {
   )
   const { mounts = [] } = view.spec(task.service, task.specVersion)?.task ?? {}
   const all = [...data.map(({ source }) => source), ...mounts.flatMap((mount) => ('source' in mount && mount.source) || [])]
-  // Data of its own is not a part of another node's directory, whatever its path.
+  // Skip sources whose own binding has data. They are not part of another node's directory, even if their paths lie within it.
   const sources = all.filter((source) => !data.some((each) => each.source === source && view.volume(each.name)?.hasData))
   const isBack = (source: string) => [...view.volumes()].some((each) => !isLost(each) && sourceOf(each.name) === source)
   return (

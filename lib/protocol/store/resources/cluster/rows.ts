@@ -1,4 +1,7 @@
-/** The cluster's own record: its trust roots, settings and level. */
+/**
+ * Declares the replicated store's single cluster record, which holds the root certificates, join tokens, settings, removed nodes
+ * and feature level.
+ */
 
 import { bytes, number, oneOf, string } from '../../../../base/wire/decode.js'
 import type { ClusterRecord, FormerNode } from '../../../../model/cluster.js'
@@ -50,7 +53,7 @@ export const cluster = defineResource({
       code: 1,
       key: string,
       form: clusterForm,
-      // A restore founds a new cluster with these settings: see `features/backup/restored-tables`.
+      // A restore bootstraps a new cluster with these settings: see `features/backup/restored-tables`.
       backup: { save: settingsOf, restore: () => undefined },
       isWatched: true,
       events: describeCluster,
@@ -77,6 +80,7 @@ export const cluster = defineResource({
   },
 })
 
+/** The record as a backup holds it, without certificates, tokens or lists of nodes. */
 function settingsOf({
   id,
   createdAtMs,

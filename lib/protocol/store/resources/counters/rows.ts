@@ -1,4 +1,7 @@
-/** The one record that counts what the store hands out. */
+/**
+ * The replicated store's single record of counters: the next task handle (a task's numeric id), the position in the ring buffer
+ * of recent requests, and the base of fencing tokens.
+ */
 
 import { string } from '../../../../base/wire/decode.js'
 import { unchanged } from '../../backup-rule.js'

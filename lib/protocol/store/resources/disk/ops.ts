@@ -1,4 +1,7 @@
-/** Records what the leader has found on the nodes' disks. Pure. */
+/**
+ * The Raft log operations by which the leader records what is on the nodes' disks: the sizes of volumes, and the volume snapshots
+ * that it finds there. Every manager applies them deterministically.
+ */
 
 import { array, natural, number, object, optional, string } from '../../../../base/wire/decode.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
@@ -18,7 +21,10 @@ const copyFields = {
 }
 
 export const diskOps = {
-  /** Sizes that are neither `changed` nor `gone` stay. The holds are replaced. */
+  /**
+   * Sizes that are neither `changed` nor `gone` are kept. `holds` replaces the list of services that are held back on the node
+   * because of a quota or a full disk.
+   */
   'disk.measured': operation(
     { level: 6, isAnonymous: true, fields: { node: string, changed: dataSizes, gone: array(string), holds: writeHolds } },
     (draft, { node, changed, gone, holds }) => {
@@ -28,7 +34,10 @@ export const diskOps = {
       draft.write({ kind: 'disk', key: node, record: sizes.length + holds.length === 0 ? undefined : { node, sizes, holds } })
     },
   ),
-  /** Lists a complete copy that a node has. A copy that is listed already only gets its present node and namespace. */
+  /**
+   * Records a complete snapshot that was found on a node. For one that is already recorded, only the node and namespace are
+   * updated.
+   */
   'spare.found': operation({ level: 6, fields: { id: string, node: string, ...copyFields } }, (draft, op) => {
     const { tables } = draft
     const { id, node, names, sources, sizeBytes, keep, undoUntilMs } = op

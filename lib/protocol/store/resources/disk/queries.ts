@@ -1,4 +1,7 @@
-/** Adds up the measured sizes. Pure. */
+/**
+ * Sums the volume sizes that were measured on each node, by volume or by namespace. A binding records which node has a volume's
+ * data; an unbound volume may exist on several nodes.
+ */
 
 import { isWithin } from '../../../../model/data/transfer.js'
 import { isPath, sourceOf } from '../../../../model/data/volume.js'
@@ -12,11 +15,12 @@ export interface NodeSizes {
   readonly sizes: readonly DataSize[]
 }
 
+/** Whether the cluster's feature level supports recording disk usage. */
 export function knowsDisks(view: StoreView): boolean {
   return levelOf(view.cluster) >= disksLevel
 }
 
-/** The ids of this cluster, and of those from whose backups it stems. */
+/** The id of this cluster, and the ids of the clusters that it was restored from. */
 export function lineageOf({ cluster }: StoreView): readonly string[] {
   return cluster === undefined ? [] : [cluster.id, ...(cluster.restoredFrom ?? [])]
 }

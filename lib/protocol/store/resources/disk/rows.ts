@@ -1,4 +1,7 @@
-/** The measured sizes and the held writers of each node, by its id. */
+/**
+ * The replicated store's disk record for each node, keyed by node id. It has the measured sizes of the node's volumes, and
+ * `holds`: the services that write data and are held back there because of a quota or a full disk.
+ */
 
 import { array, natural, number, object, oneOf, string } from '../../../../base/wire/decode.js'
 import type { DiskRecord } from '../../../../model/nodes/disk.js'

@@ -1,11 +1,14 @@
-/** The operation that records events which no change of the tables implies. Pure. */
+/**
+ * The Raft log operation that adds explicit entries to the cluster's event history. Other events are derived from changes of the
+ * tables.
+ */
 
 import { array, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import { eventKinds } from '../../../../model/event.js'
 import { operation } from '../../operation.js'
 
 export const eventOps = {
-  /** `recordEvents` adds them once the command has succeeded. */
+  /** Applying it does nothing. `recordEvents` adds the events once the whole command has succeeded. */
   'events.add': operation(
     {
       level: 3,

@@ -1,4 +1,7 @@
-/** The cluster's recent events, by id. */
+/**
+ * Declares the replicated store's table of recent events, which `cluster.events` reads. Events are keyed by id, and are not
+ * backed up.
+ */
 
 import { number, oneOf, string } from '../../../../base/wire/decode.js'
 import { eventKinds, type StoredEvent } from '../../../../model/event.js'

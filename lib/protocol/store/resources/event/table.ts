@@ -1,4 +1,8 @@
-/** The kept events. They are written in the order of their ids. Each namespace has a window of its own. Pure. */
+/**
+ * The in-memory table of recent events on each manager. Each namespace has its own window of events, divided into groups that
+ * each have a size limit. Tenants, the namespaces other than `default`, also share a limit on their total lines. Events must be
+ * written in the order of their ids.
+ */
 import { fairCap } from '../../../../base/fair-cap.js'
 import { type EventGroup, eventsRetained, groupOf, type StoredEvent, tenantsEventLinesMax } from '../../../../model/event.js'
 import { defaultNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'

@@ -1,4 +1,7 @@
-/** Indexes the keys that have a time to live or a lease. Other keys cost nothing here. Pure. */
+/**
+ * Indexes the entries of the key-value store by expiry time and by lease, so that they can be deleted without a scan. A key with
+ * a lease is ephemeral: it is deleted when its writer's lease ends. Other keys are not indexed.
+ */
 
 import type { KeyValue } from '../../../../model/apps/kv.js'
 import { SortedTable } from '../../collections/sorted-table.js'

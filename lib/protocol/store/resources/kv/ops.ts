@@ -1,4 +1,7 @@
-/** The operations on the key-value table. Pure. */
+/**
+ * The Raft log operations of the key-value store. Every manager applies them deterministically. An operation that throws rejects
+ * its whole command, which is how a transaction's checks work.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, integer, natural, optional, type Reader, string } from '../../../../base/wire/decode.js'
@@ -41,7 +44,10 @@ export const kvOps = {
       )
     },
   ),
-  /** Follows the `kv.put` of the same key. The key ends after `ttlMs` or with the lease, whichever comes first. */
+  /**
+   * Follows the `kv.put` of the same key. The key is deleted after `ttlMs` or when its writer's lease ends, whichever comes
+   * first.
+   */
   'kv.lifetime': operationInNamespace({ level: 3, isAnonymous: true, fields: lifetime }, limitKey),
   /** The sum is the command's result. `ttlMs` applies only if the key is created. */
   'kv.increment': operationInNamespace(
@@ -63,14 +69,14 @@ export const kvOps = {
       draft.result = sum
     },
   ),
-  /** Replaces the time to live. The result is 1, or 0 if the key is absent or its time has come. */
+  /** Replaces the time to live. The result is 1, or 0 if the key is absent or has expired. */
   'kv.touch': operationInNamespace({ level: 5, isAnonymous: true, fields: { key: string, ttlMs: natural } }, (draft, op) => {
     const found = draft.tables.key(op.key, op.namespace)
     const isLive = found !== undefined && !isExpired(found, draft)
     if (isLive) limitKey(draft, op)
     draft.result = Number(isLive)
   }),
-  /** Deletes at most `count` keys whose time has come, earliest first. */
+  /** Deletes at most `count` expired keys, earliest first. */
   'kv.expire': operation({ level: 3, isAnonymous: true, fields: { count: natural } }, (draft, { count }) => {
     let left = count
     for (const record of draft.tables.keyLifetimes.expiring()) {

@@ -1,4 +1,7 @@
-/** The key-value tables. Any text can be a key of `default`, so the keys of all other namespaces are a kind of their own. */
+/**
+ * The replicated tables of the key-value store. Keys of `default` are stored as they are. Keys of other namespaces (tenants) get
+ * a namespace prefix and a separate table, because any prefixed key could also be a key of `default`.
+ */
 
 import { badMessage, bytes, natural, string } from '../../../../base/wire/decode.js'
 import type { KeyValue } from '../../../../model/apps/kv.js'
@@ -10,7 +13,7 @@ import type { Form } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
 import { KeyLifetimes } from './lifetimes.js'
 
-/** Written out, because a snapshot may hold millions of keys. A key without a lifetime has only three fields. */
+/** Serialised by hand for speed, because a snapshot may hold millions of keys. A key without a lifetime has only three fields. */
 const kvForm: Form<KeyValue> = {
   pack: ({ key, value, version, expiresAtMs, lease }) =>
     expiresAtMs === undefined && lease === undefined

@@ -1,4 +1,9 @@
-/** The operations on leases and claims. The command that frees a name also grants it to the next claim. Pure. */
+/**
+ * The Raft log operations behind locks and duties (singletons, cron schedules and leader work). A process holds a lease, which it
+ * keeps renewing, and makes claims on names under it, each identified by a ticket. Claims on one name queue up, and a granted
+ * claim has a fencing token (`fence`). The command that frees a name also grants it to the next claim. Every manager applies
+ * these operations deterministically.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { boolean, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
@@ -43,7 +48,10 @@ export const leaseOps = {
       draft.write({ kind: 'lease', key: id, record: { id, node, epoch, address, ttlMs, fenceBase, ...inNamespace(namespace) } })
     },
   ),
-  /** `reserveMs` says that the lease has expired, and how long its jobs wait for the holder. It may be 0. */
+  /**
+   * `reserveMs` is set if the lease has expired. It is how long the lease's queue jobs wait for late reports from the holder, and
+   * may be 0.
+   */
   'lease.end': operationInNamespace(
     { level: 3, fields: { wallMs: number, lease: string, reserveMs: optional(natural) } },
     (draft, { lease: id, reserveMs, wallMs, namespace }) => {
@@ -53,14 +61,17 @@ export const leaseOps = {
     },
     ({ reserveMs }) => (reserveMs === undefined ? undefined : { what: 'reserveMs', level: handBackLevel }),
   ),
-  /** `work` is a worker's id or a schedule's ticket. Also forgets the earlier announcements whose work has ended. */
+  /**
+   * Records that the holder is finishing `work`, a queue worker's id or a schedule's ticket, before it stops. Also drops earlier
+   * announcements whose work has ended.
+   */
   'lease.stopping': operationInNamespace({ level: handBackLevel, fields: { lease: string, work: string } }, (draft, op) => {
     const lease = leaseOf(draft, op.lease, op.namespace)
     const running = unfinishedWork(draft.tables, lease.id)
     const stopping = [...new Set([...(lease.stopping ?? []), op.work])].filter((work) => running.has(work))
     draft.write({ kind: 'lease', key: lease.id, record: { ...lease, stopping } })
   }),
-  /** Skips a task of another cluster or namespace. */
+  /** Records the task in which the holder runs. Ignores a task of another cluster or namespace. */
   'lease.task': operationInNamespace({ level: 6, fields: { lease: string, task: string } }, (draft, op) => {
     const lease = leaseOf(draft, op.lease, op.namespace)
     const service = draft.tables.service(op.task.split('.')[0] ?? '')
@@ -145,7 +156,10 @@ function endLease(draft: StoreDraft, ended: LeaseRecord, wallMs: number, expiry?
   for (const claim of claims) grantNext(draft, nameKey(claim), wallMs)
 }
 
-/** The lost managers may have granted fences and started runs that are missing from the surviving log. */
+/**
+ * Called when recovering from a lost quorum. The lost managers may have issued fencing tokens and started cron runs that are
+ * missing from the surviving log, so skip past both.
+ */
 export function recoverLeases(draft: StoreDraft): void {
   const { counters, cluster } = draft.tables
   if (levelOf(cluster) < 3) return
@@ -165,6 +179,7 @@ function grantNext(draft: StoreDraft, queue: string, wallMs: number): void {
   }
 }
 
+/** The claims to grant now. A lock goes to its first waiter, and a singleton or schedule to the least loaded claimant. */
 function nextHolders({ tables: { leases } }: StoreDraft, queue: string): readonly LeaseClaim[] {
   const [first] = leases.queue(queue)
   if (first === undefined) return []

@@ -1,15 +1,22 @@
-/** What apply and the managers both ask about leases. Pure. */
+/**
+ * Queries about leases, under which an app's process holds its locks, cron schedules and queue jobs. They are used both when
+ * applying the Raft log and by other code on the managers.
+ */
 
 import { handBackLevel, nameKey } from '../../../../model/apps/lease.js'
 import { workerOf } from '../../../../model/apps/queue.js'
 import { levelOf } from '../../../../model/level.js'
 import type { StoreView } from '../../view.js'
 
+/** Whether the cluster's feature level lets a stopping process announce its stop and hand back its unfinished work. */
 export function hasHandBack(view: Pick<StoreView, 'cluster'>): boolean {
   return levelOf(view.cluster) >= handBackLevel
 }
 
-/** The workers that hold jobs under this lease, and the tickets of its schedules that have a run under way. */
+/**
+ * The work in progress under this lease: the ids of queue workers that hold jobs, and the tickets (claim ids) of cron schedules
+ * that are running.
+ */
 export function unfinishedWork({ leases, queues }: Pick<StoreView, 'leases' | 'queues'>, lease: string): ReadonlySet<string> {
   const schedules = [...leases.claimsOfLease(lease)].filter((claim) => {
     const run = claim.kind === 'schedule' ? leases.duty(nameKey(claim))?.runs[0] : undefined

@@ -1,4 +1,8 @@
-/** The records of leases, claims and duties. They end with their processes, so a backup holds none. */
+/**
+ * The replicated store's tables for coordination. A lease lasts as long as its process keeps renewing it. A claim is that
+ * process's request for a lock or duty. A duty's record holds the run history of a singleton, cron schedule or leader callback.
+ * None is backed up, because they belong to running processes.
+ */
 
 import { number, oneOf, string } from '../../../../base/wire/decode.js'
 import {

@@ -1,4 +1,8 @@
-/** Keeps the history of duties, and lets each time of a schedule start once. Pure. */
+/**
+ * The Raft log operations that record the runs of duties (singletons, cron schedules and leader work), and ensure that each
+ * scheduled time starts only once. A ticket identifies a process's claim on a duty; the claim holds the duty if it has a fencing
+ * token (`fence`). Every manager applies these operations deterministically.
+ */
 
 import { assert } from '../../../../base/assert.js'
 import { SkeinError } from '../../../../base/errors.js'
@@ -21,7 +25,7 @@ import { checkTenantCapacity, tenantsMax } from '../namespace/capacity.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { quotaOf, rejectOverQuota } from '../namespace/quotas.js'
 
-/** In `default`. One response lists all its duties with their runs, and must fit in a message. */
+/** The limit for the namespace `default`. One response lists all its duties with their runs, and must fit in a message. */
 export const dutiesMax = 1_000
 export const runsRetained = 20
 
@@ -61,7 +65,10 @@ export const runOps = {
       finish(draft, claim, (run) => run.fence === fence, { ...result, endedMs: wallMs })
     },
   ),
-  /** Extends the newest record if no run has started since. */
+  /**
+   * Records scheduled times that were skipped. Extends the newest such record if it has the same reason and no run has started
+   * since.
+   */
   'run.skip': operationInNamespace(
     { level: 5, fields: { wallMs: number, ticket: string, fromMs: natural, toMs: natural, why: oneOf('busy', 'absent') } },
     (draft, { ticket, fromMs, toMs, why, wallMs, namespace }) => {
@@ -76,7 +83,7 @@ export const runOps = {
       write(draft, { ...duty, skips: skips.slice(0, runsRetained) })
     },
   ),
-  /** The run returned after its claim had ended. */
+  /** Marks a run as successful that returned after its claim had ended. */
   'run.succeed': operationInNamespace(
     { level: 5, fields: { wallMs: number, name: string, ticket: string, fence: natural } },
     (draft, { name, ticket, fence, wallMs, namespace }) => {
@@ -89,7 +96,7 @@ export const runOps = {
   ),
 }
 
-/** Creates the duty's record if it is missing. At the limit, the unclaimed duty that ran longest ago makes room. */
+/** Creates the duty's record if it is missing. At the limit, it evicts the unclaimed duty that ran longest ago. */
 export function reserveDuty(draft: StoreDraft, claim: LeaseClaim): void {
   const [{ leases }, { name, kind, sinceMs, namespace }] = [draft.tables, claim]
   const known = leases.duty(nameKey(claim))
@@ -139,7 +146,7 @@ function reclaimCapacity(draft: StoreDraft, requester: string): void {
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'duties', size: dutiesMax + 1, limit: dutiesMax })
 }
 
-/** The quota limits the claimed duties. History fills the rest of it, and makes room. */
+/** Only claimed duties count towards the quota. Records of unclaimed ones may fill the rest of it, and are evicted when needed. */
 function reclaimCapacityIn(draft: StoreDraft, namespace: string, claim: LeaseClaim): void {
   const { tables } = draft
   const [isNew, growth] = [tables.leases.duty(nameKey(claim)) === undefined, { subject: `${claim.kind} ${claim.name}`, more: 1 }]

@@ -1,4 +1,8 @@
-/** The tables of leases, claims and duties, with their indexes. Pure. */
+/**
+ * Each manager's in-memory tables and indexes for locks and duties (singletons, cron schedules and leader work). A process holds
+ * a lease, and makes claims on names under it. The claims on one name form a queue, and a claim with a `fence` (fencing token)
+ * holds the name. Tenants are the namespaces other than `default`.
+ */
 
 import { type DutyRecord, keyIn, type LeaseClaim, type LeaseRecord, nameKey, ticketKey } from '../../../../model/apps/lease.js'
 import { defaultNamespace, type InNamespace } from '../../../../model/tenants/namespace.js'
@@ -21,7 +25,7 @@ export class LeaseTables {
   readonly #leasesByNode = new SortedTable<LeaseRecord>()
   readonly #tenantsLeases = new SortedTable<LeaseRecord>()
   readonly #leasesByTask = new SortedTable<LeaseRecord>()
-  /** The number of leases, by node and epoch. */
+  /** The number of leases, by node and epoch. The epoch rises with each start of the node's process. */
   readonly #epochs = new Map<string, Map<number, number>>()
   readonly #counts = { lease: new NamespaceCounter(), claim: new NamespaceCounter(), duty: new NamespaceCounter() }
   readonly #claims = new Map<string, LeaseClaim>()
@@ -37,7 +41,7 @@ export class LeaseTables {
     duty: this.#table('duty', this.#duties, (name, duty) => this.#duties.put(name, duty)),
   }
 
-  /** In `default`. */
+  /** The number of rows of this kind in the namespace `default`. */
   count(kind: LeaseRow['kind']): number {
     return this.#counts[kind].of(defaultNamespace)
   }
@@ -50,7 +54,10 @@ export class LeaseTables {
   all(): Iterable<LeaseRecord> {
     return this.#leasesByNode.values()
   }
-  /** The leases of the node's earlier processes. A platform's peer has thousands of leases, which are seldom searched. */
+  /**
+   * The leases of the node's earlier processes. One peer may have thousands of leases, so they are scanned only if an earlier
+   * epoch has any.
+   */
   ofNodeBefore(node: string, epoch: number): readonly LeaseRecord[] {
     if (![...(this.#epochs.get(node)?.keys() ?? [])].some((each) => each < epoch)) return []
     return [...this.#leasesByNode.valuesWithPrefix(`${node}\0`)].filter((lease) => lease.epoch < epoch)

@@ -1,4 +1,8 @@
-/** The operations on the tables of state machines. They only move bytes, and never run an app's code. Pure. */
+/**
+ * The Raft log operations for an app's replicated state machines. The store keeps each machine as a checkpoint (a snapshot of its
+ * state, written in pieces) and a tail (the commands since then, grouped in pages). These operations only store bytes, and never
+ * run the app's code. Every manager applies them deterministically.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, natural, object, optional, string } from '../../../../base/wire/decode.js'
@@ -27,7 +31,7 @@ const pageBytesMax = 256 * 1024
 
 const version = optional(natural)
 
-/** `name` is a `machineKey`. */
+/** `name` is a `machineKey`, which includes the namespace. The `version` field is that of the app's code. */
 export const machineOps = {
   /** Creates the record unless it exists. */
   'machine.open': operation(
@@ -105,7 +109,7 @@ export const machineOps = {
       const machine = machineOf(draft, name)
       const { pending } = machine
       if (pending?.id !== id || pending.pieces !== pieces) throw outOfStep(name, 'the checkpoint is incomplete')
-      // The copies that apply the tail could not restore it.
+      // The instances that apply the tail run older code, which could not restore this checkpoint.
       if (machine.version !== undefined && (version ?? 0) > machine.version) throw outOfStep(name, 'the checkpoint is too new')
       dropPieces(draft, name, machine.checkpoint)
       const checkpoint = { ...pending, ...versioned(version) }
@@ -125,7 +129,10 @@ export const machineOps = {
     },
     needOfVersion,
   ),
-  /** Skips a digest that a later one has overtaken, or that belongs to a removed machine of this name. */
+  /**
+   * Stores a digest of the results of a range of commands, against which an instance checks its replay. Ignores one that is older
+   * than the stored digest, or that belongs to a removed machine of this name.
+   */
   'machine.digest': operation(
     { level: 5, fields: { name: string, digest: object({ from: natural, to: natural, value: natural, by: string }) } },
     (draft, { name, digest }) => {
@@ -143,7 +150,10 @@ export const machineOps = {
   }),
 }
 
-/** @param reason The error of the app's last snapshot, which only the leader knows. Without one, a checkpoint is on its way. */
+/**
+ * Returns an error if `data` would exceed the tail's size limit.
+ * @param reason Why the app's last snapshot failed, which only the leader knows. Without it, a checkpoint is expected soon.
+ */
 export function fullTailRejection({ name, tailBytes }: MachineRecord, data: Uint8Array, reason?: string): SkeinError | undefined {
   const size = tailBytes + data.length + commandExtraBytes
   if (size <= tailBytesMax) return undefined

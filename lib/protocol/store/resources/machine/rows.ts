@@ -1,4 +1,7 @@
-/** The rows of an app's state machines: records, pieces of checkpoints and pages of commands. */
+/**
+ * Declares how an app's replicated state machines are stored. Each has a `machine` record, its checkpoint (a snapshot of its
+ * state) split into `piece` rows, and its tail (the commands since the checkpoint) grouped into `page` rows.
+ */
 
 import { bytes, string } from '../../../../base/wire/decode.js'
 import type { Checkpoint, MachineCommand, MachineRecord } from '../../../../model/apps/machine.js'

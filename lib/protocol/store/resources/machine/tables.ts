@@ -1,10 +1,13 @@
-/** The tables of an app's state machines: records, pieces of checkpoints and pages of commands. Pure. */
+/**
+ * Each manager's in-memory tables for an app's replicated state machines. A machine is stored as a record, a checkpoint (a
+ * snapshot of its state) split into pieces, and a tail (the commands since the checkpoint) grouped into pages.
+ */
 import { type Checkpoint, type MachineCommand, type MachineRecord, storedBytes } from '../../../../model/apps/machine.js'
 import { NamedTable } from '../../collections/named-table.js'
 import { NamespaceCounter, type NamespaceCounts } from '../../collections/namespace-counter.js'
 import type { RowTable } from '../../resource.js'
 
-/** Consecutive commands, never none. A checkpoint drops a long tail in few writes, because commands share rows. */
+/** One or more consecutive commands in one row, so that a checkpoint can drop a long tail in few writes. */
 export type CommandPage = readonly MachineCommand[]
 
 export type MachineRow =
@@ -33,7 +36,7 @@ export class MachineTables {
   readonly #pieces = new Map<string, Uint8Array>()
   readonly #pages = new Map<string, CommandPage>()
 
-  /** A snapshot lists pieces and pages behind their machine. */
+  /** Only `machine` lists rows for a snapshot, so that each machine is followed by its own pieces and pages. */
   readonly tables = {
     machine: {
       get: (name: string) => this.#machines.get(name),
@@ -59,7 +62,7 @@ export class MachineTables {
   get counts(): NamespaceCounts {
     return this.#counts
   }
-  /** See `storedBytes`. */
+  /** The bytes stored for each namespace's machines. */
   get sizes(): NamespaceCounts {
     return this.#sizes
   }

@@ -1,4 +1,8 @@
-/** Lets a service into its namespace: the isolation rules, the grants and the quotas. In `default` only others' grants bind. Pure. */
+/**
+ * Admission control for services. A service of a tenant (a namespace other than `default`) must satisfy its isolation rules, its
+ * quotas and its grants, the host names and ports assigned to it. A service of `default` must only avoid other namespaces'
+ * grants.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/spec/service.js'
@@ -22,7 +26,8 @@ import { amountText, inUnit, quotaOf, rejectOverQuota, surgeFactor } from './quo
 import { unboundVolumesIn, unboundVolumesOf } from './volume-count.js'
 
 /**
- * The leader's part: evaluates the settings, records the groups that they need, and adds the namespace's defaults.
+ * Runs on the leader before the write. Checks the spec's settings, records which groups of restricted settings it uses, and adds
+ * the namespace's default resources.
  * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED
  */
 export function applyIsolation(tenant: Namespace, spec: ServiceSpec, resolved: ResolvedServiceSpec): ResolvedServiceSpec {
@@ -35,14 +40,14 @@ export interface ServiceWrite {
   readonly id: string
   readonly spec: ServiceSpec
   readonly resolved: ResolvedServiceSpec
-  /** The leader restores a version after a failed rollout. */
+  /** True if the leader is restoring a version after a failed rollout. */
   readonly isRescue: boolean
   /** The time of the command. Without it, no deploy counts as under way. */
   readonly atMs?: number
 }
 
 /**
- * The part of apply, because the namespace or its use may have changed since the leader decided.
+ * Runs on every manager when the write is applied, because the namespace or its usage may have changed since the leader's check.
  * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_PORT_IN_USE
  */
 export function admitService(view: StoreView, write: ServiceWrite): void {
@@ -63,7 +68,10 @@ export function admitService(view: StoreView, write: ServiceWrite): void {
   rejectSurge(view, namespace, subject, demandIn(view, namespace, isRescue ? 'desired' : 'unfinished'), more)
 }
 
-/** A volume that the writes give up makes no room, because its data stays. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA */
+/**
+ * A volume that the new specs no longer mount frees no quota, because its data stays.
+ * @throws {SkeinError} ERR_SKEIN_OVER_QUOTA
+ */
 export function rejectTooManyVolumes(
   view: StoreView,
   namespace: string,
@@ -95,7 +103,10 @@ export function growthOf(
   return more
 }
 
-/** A write of a deploy is evaluated by the deploy's end state. Any other write is judged by the true use. */
+/**
+ * A write that is part of a stack deploy is checked against the usage at the end of that deploy. Any other write is checked
+ * against the current usage.
+ */
 function rejectGrowth(view: StoreView, tenant: Namespace, write: ServiceWrite, more: QuotaDemand): void {
   const used = demandIn(view, tenant.name)
   const overlap = overlapFor(view, tenant, write)
@@ -114,7 +125,10 @@ function rejectGrowth(view: StoreView, tenant: Namespace, write: ServiceWrite, m
   }
 }
 
-/** The overlap ends with the deploy's claim, so an abandoned deploy lets nothing more in. */
+/**
+ * The quota credit for what the running deploy will remove or shrink. It ends with the deploy's claim on the stack, so an
+ * abandoned deploy gives no credit.
+ */
 function overlapFor(view: StoreView, tenant: Namespace, { spec, atMs }: ServiceWrite): QuotaCredit | undefined {
   const stack = spec.labels?.[stackLabel]
   if (stack === undefined || atMs === undefined) return undefined
@@ -122,7 +136,10 @@ function overlapFor(view: StoreView, tenant: Namespace, { spec, atMs }: ServiceW
   return newest && isClaimed(newest, atMs) ? newest.overlap : undefined
 }
 
-/** Without this bound, a tenant could keep any amount by pausing rollouts from large versions to small versions, or by abandoning deploys. */
+/**
+ * Limits the usage, including unfinished rollouts, to twice the quota. Otherwise a tenant could keep any amount by pausing
+ * rollouts from large versions to small versions, or by abandoning deploys.
+ */
 export function rejectSurge(
   view: StoreView,
   namespace: string,

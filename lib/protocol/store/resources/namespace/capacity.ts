@@ -1,4 +1,7 @@
-/** Rejects a namespace more of the shared state than its quota allows, or than is left for all tenants together. Pure. */
+/**
+ * Limits how much replicated state, such as keys, locks and queue jobs, a tenant (a namespace other than `default`) can add. A
+ * write must fit both the tenant's own quota and a limit that all tenants share.
+ */
 import { SkeinError } from '../../../../base/errors.js'
 import { tenantsMachinesMax } from '../../../../model/apps/machine.js'
 import { jobsBytesMax, jobsMax } from '../../../../model/apps/queue.js'
@@ -33,6 +36,6 @@ export function checkTenantCapacity(
   const limit = tenantsMax[name]
   if (growth.more <= 0 || counts.ofTenants + growth.more <= limit) return
   const message = `${growth.subject}: all namespaces together have reached the limit of ${amountText(name, limit)} on ${name}; use less, or ask the cluster's admin to make room`
-  // The real size would tell of other namespaces.
+  // Reporting the real size would reveal other namespaces' usage.
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: `${name} of all namespaces`, size: limit + 1, limit })
 }

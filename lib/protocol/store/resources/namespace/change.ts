@@ -1,4 +1,7 @@
-/** Writes new settings of a namespace, unless they contradict what it or another namespace has. Pure. */
+/**
+ * Applies new settings to a namespace, as part of a Raft command. It rejects a quota below the current usage, host names or ports
+ * that another namespace has, and the withdrawal of a permission that is still in use.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { coversHost, coversPort, portRanges } from '../../../../model/tenants/grants.js'
@@ -37,7 +40,10 @@ export function changeSettings(draft: StoreDraft, next: Namespace): void {
   }
 }
 
-/** No service is stopped by a change of its namespace. So a group, host or port is taken back only when nothing uses it. */
+/**
+ * Changing a namespace never stops a service. So a group of allowed settings, a host name or a port can be withdrawn only when
+ * nothing uses it.
+ */
 function rejectTakingBack(view: StoreView, next: Namespace): void {
   const reject = (user: string, what: string): never => {
     const message = `namespace ${next.name}: ${user} still uses ${what}; change or remove that first, and let its rollout end`

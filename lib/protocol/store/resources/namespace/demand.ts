@@ -1,4 +1,7 @@
-/** What the services of a namespace ask for. A rollout's surge and the tasks that are stopping do not count. Pure. */
+/**
+ * Computes a namespace's demand: how much of each quota (tasks, CPU, memory and so on) the specs of its services require. The
+ * temporary extra tasks of a rolling update, and tasks that are stopping, do not count.
+ */
 
 import { meetsConstraints } from '../../../../model/spec/constraints.js'
 import { preDeployLabels } from '../../../../model/spec/one-off.js'
@@ -24,7 +27,7 @@ export const noDemand = {
   ports: 0,
 }
 
-/** By quota. Processors are in billionths, so that sums are exact. */
+/** An amount for each quota. CPU is in billionths of a core, so that sums are exact. */
 export type QuotaDemand = Readonly<typeof noDemand>
 
 export const demandNames = Object.keys(noDemand) as readonly (keyof QuotaDemand)[]
@@ -66,7 +69,7 @@ export function demandOf(
 ): QuotaDemand {
   // The job of a pre-deploy command counts with its service, so that the leader can always create it.
   if (preDeployLabels.service in resolved.labels) return noDemand
-  // A sleeping service keeps the capacity for one replica, so that no quota refuses its waking.
+  // A service that has autoscaled to zero still counts as one replica, so that no quota can prevent it from waking.
   const replicas = Math.max(tasksAtOnce(view, resolved), spec.autoscale === undefined ? 0 : 1)
   const { canary } = spec.update ?? {}
   // Unlike a rollout's surge, canaries may run beside the old tasks for any time.

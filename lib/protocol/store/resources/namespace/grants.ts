@@ -1,4 +1,7 @@
-/** Keeps each host name and port with one namespace. `default` has all that no namespace was given. Pure. */
+/**
+ * Ensures that each host name and published port belongs to only one namespace. A grant is a host name or port range that the
+ * cluster's admin has assigned to a namespace. `default` may use whatever is not granted.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/spec/service.js'
@@ -15,7 +18,11 @@ export function grantedPorts(view: Pick<StoreView, 'namespaces'>): readonly Port
   return [...view.namespaces()].flatMap(({ ports }) => portRanges(ports))
 }
 
-/** For a service of `default`. Its viewers read this error, so it names no namespace. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
+/**
+ * Rejects a service of `default` that uses another namespace's grant. The error does not name that namespace, because viewers of
+ * `default` can read it.
+ * @throws {SkeinError} ERR_SKEIN_PORT_IN_USE
+ */
 export function rejectOthersGrants(view: StoreView, spec: ResolvedServiceSpec): void {
   if (spec.ports === undefined) return
   for (const namespace of view.namespaces()) {

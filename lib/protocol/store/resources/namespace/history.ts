@@ -1,4 +1,8 @@
-/** Tells a namespace's history from its live work, and drops the history that has lost what it needs. Pure. */
+/**
+ * Supports freeing a namespace's quota by dropping its history: old stack releases and service versions that are kept for
+ * rollbacks. It finds when each blob, secret and config was last needed, and removes the history that depends on those about to
+ * be deleted.
+ */
 
 import { blobsOfTask } from '../../../../model/data/blob.js'
 import { levelOf } from '../../../../model/level.js'
@@ -16,9 +20,10 @@ import { withLayers } from '../blob/queries.js'
 import { writeReleases } from '../release/capture.js'
 import { forgetSpecIfUnused } from '../service/forget-spec.js'
 
-/** In place of a time of last use: the object never gives way. */
+/** The time of last use of an object that is still needed, and so must not be dropped. */
 export const stillUsed = Number.POSITIVE_INFINITY
 
+/** Whether the cluster's feature level allows dropping history to free quota. */
 export function canReclaimHistory(view: Pick<StoreView, 'cluster'>): boolean {
   return levelOf(view.cluster) >= reclaimLevel
 }
@@ -66,7 +71,10 @@ export function dropHistoryOf(draft: StoreDraft, namespace: string, keys: Readon
   }
 }
 
-/** A running release, the newest, what it restores, and the last good release are still in use. */
+/**
+ * When the next release replaced this one. Returns `stillUsed` for a release in progress, the newest, the one that the newest
+ * rolls back to, and the last good one.
+ */
 function endOf(release: Release, all: readonly Release[]): number {
   if (nextStep(release.run) || release === lastRestorable(all) || release.number === all.at(-1)?.rollbackTo) return stillUsed
   return all[all.indexOf(release) + 1]?.startedAtMs ?? stillUsed

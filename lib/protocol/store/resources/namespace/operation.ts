@@ -1,11 +1,17 @@
-/** Declares an operation that acts in the namespace which it names, or else in `default`. */
+/**
+ * Declares a store operation (one change within a Raft log entry) that has an optional `namespace` field. Without that field, it
+ * acts in `default`.
+ */
 
 import { object, optional, type Reader, string } from '../../../../base/wire/decode.js'
 import type { InNamespace } from '../../../../model/tenants/namespace.js'
 import type { FieldsOf, OperationTraits, ReaderShape, StoreOperation } from '../../operation.js'
 import { checkNamespace, needOfNamespace } from './queries.js'
 
-/** As `operation`. With a namespace, the operation needs level 5 and is refused unless the namespace exists. */
+/**
+ * Like `operation`. With a namespace, the operation needs feature level 5, and is refused if the namespace is missing or is being
+ * purged.
+ */
 export function operationInNamespace<S extends ReaderShape>(
   { fields, ...traits }: OperationTraits & { readonly fields: S },
   apply: NoInfer<StoreOperation<FieldsOf<S> & InNamespace>['apply']>,
@@ -15,7 +21,7 @@ export function operationInNamespace<S extends ReaderShape>(
     ...traits,
     read: object({ ...(fields as ReaderShape), namespace: optional(string) }) as Reader<FieldsOf<S> & InNamespace>,
     apply(draft, op) {
-      // The leader empties a namespace that takes nothing new.
+      // The leader is exempt during a purge, because it uses these operations to empty the namespace.
       if (draft.by !== 'leader' || !draft.tables.namespace(op.namespace ?? '')?.isPurging)
         checkNamespace(draft.tables, op.namespace)
       apply(draft, op)

@@ -1,4 +1,7 @@
-/** The operations on namespaces. Pure. */
+/**
+ * The Raft log operations that create, update, purge and remove namespaces. Every manager applies them deterministically. An
+ * operation's `level` is the feature level that it needs.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, natural, optional, type Reader, record, string } from '../../../../base/wire/decode.js'

@@ -1,4 +1,7 @@
-/** Looks namespaces up, and says what they hold. Pure. */
+/**
+ * Looks up namespaces in the replicated store, checks that one still accepts new objects, and lists the contents that prevent its
+ * removal.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { nameKey } from '../../../../model/apps/lease.js'
@@ -35,7 +38,10 @@ export function checkNamespace(view: Pick<StoreView, 'namespace'>, namespace: st
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'namespace', ref: namespace })
 }
 
-/** What acts for the namespace in an engine. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+/**
+ * The namespace's name and id, which identify its objects in a container engine. Empty for `default`.
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND
+ */
 export function scopedIn(view: Pick<StoreView, 'namespace'>, namespace: string | undefined): Scoped {
   return namespace === undefined || namespace === defaultNamespace
     ? {}
@@ -47,7 +53,7 @@ export function namespacesSeen(view: Pick<StoreView, 'namespaces'>, { namespace,
   return seesAll ? [defaultNamespace, ...Array.from(view.namespaces(), ({ name }) => name)] : [namespace]
 }
 
-/** For the `needs` of an operation with an optional `namespace`. */
+/** The feature level that an operation needs if it names a namespace. */
 export function needOfNamespace({ namespace }: InNamespace): LevelRequirement | undefined {
   return namespace === undefined ? undefined : { what: `namespace ${namespace}`, level: namespacesLevel }
 }
@@ -81,7 +87,7 @@ export function contentsOf(view: StoreView, namespace: string) {
   } satisfies Readonly<Record<string, readonly string[]>>
 }
 
-/** A removed service, with a node that it waits for. A node that is down comes first. */
+/** Describes a removed service whose tasks are still stopping, and names one of their nodes, preferably one that is down. */
 function remainsOf(view: StoreView, id: string): string {
   const tasks = [...view.tasksOfService(id)]
   const name = (tasks[0] && view.spec(id, tasks[0].specVersion)?.name) ?? id

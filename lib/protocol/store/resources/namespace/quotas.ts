@@ -1,4 +1,7 @@
-/** Every quota of a namespace is one row here. `default` has none. Pure. */
+/**
+ * Defines every namespace quota, with its unit, its default and how its usage is counted, and checks writes against them. The
+ * namespace `default` has no quotas.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { formatMemory } from '../../../../base/text/size-text.js'
@@ -13,11 +16,14 @@ import { volumeCountIn } from './volume-count.js'
 
 interface QuotaRow {
   readonly unit: QuotaUse['unit']
-  /** Holds where the admin sets none. Apply refuses by it, so a change needs a new level. Left out: no bound. */
+  /**
+   * The limit if the admin sets none; unlimited if omitted. Every manager uses it when applying the log, so changing it needs a
+   * new feature level.
+   */
   readonly default?: number
-  /** Must not read other namespaces' rows. Left out if the tables do not hold the use. */
+  /** Counts the usage, without reading other namespaces' rows. Omitted if the tables do not record it. */
   readonly used?: (view: StoreView, namespace: string) => number
-  /** The history that gives way before the quota refuses anything. */
+  /** Names the old data that is dropped automatically before the quota rejects a write. */
   readonly reclaims?: string
 }
 
@@ -113,7 +119,7 @@ export interface QuotaGrowth {
   readonly subject: string
   /** What the change adds. A change that adds nothing always passes. */
   readonly more: number
-  /** The use before the change. Default: as the quota's row counts it. */
+  /** The usage before the change. Default: as the quota's definition counts it. */
   readonly used?: number
 }
 

@@ -1,4 +1,4 @@
-/** The records of namespaces, by name. `default` always exists, and has no record. */
+/** Declares the replicated store's table of namespaces, keyed by name. `default` always exists, and has no record. */
 
 import { string } from '../../../../base/wire/decode.js'
 import type { Namespace } from '../../../../model/tenants/namespace.js'

@@ -1,4 +1,7 @@
-/** Counts a namespace's volumes. The scheduler binds volumes and cannot refuse them, so a volume counts once a spec names it. Pure. */
+/**
+ * Counts a namespace's volumes for its quota. A volume gets a record (a binding) only when the scheduler assigns it to a node,
+ * which is too late to refuse it. So a volume counts as soon as a service's spec names it.
+ */
 
 import { dataOf, ownerOfData, volumesOf } from '../../../../model/data/volume.js'
 import { preDeployLabels } from '../../../../model/spec/one-off.js'
@@ -6,7 +9,7 @@ import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
 import type { StoreView } from '../../view.js'
 import { canReclaimHistory } from './history.js'
 
-/** The bindings, and the volumes that have none: not yet, or because they are shared or belong to a global service. */
+/** Counts the bound volumes and the unbound ones, which are not scheduled yet, are shared, or belong to a global service. */
 export function volumeCountIn(view: StoreView, namespace: string): number {
   return view.volumeCountOf(view.namespace(namespace)?.id ?? '') + unboundVolumesIn(view, namespace).size
 }
@@ -18,10 +21,15 @@ export function unboundVolumesIn(view: StoreView, namespace: string): Set<string
   )
 }
 
-/** Far above the default quota of tasks. The bound keeps an absurd scale from stalling apply. */
+/**
+ * Far above the default quota of tasks. The limit keeps a huge replica count from blocking the managers while they apply the log.
+ */
 const slotsCountedMax = 20_000
 
-/** @param slotsMax The autoscaler's maximum, because no quota of volumes stops the autoscaler. */
+/**
+ * The volumes that a service's replicas need and that have no binding.
+ * @param slotsMax The autoscaler's maximum. It is counted now, because the volume quota does not stop the autoscaler later.
+ */
 export function unboundVolumesOf(
   view: StoreView,
   service: string,

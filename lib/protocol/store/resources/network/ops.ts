@@ -1,4 +1,7 @@
-/** The operations on networks. Pure. */
+/**
+ * The Raft log operations that create and remove networks, the groups in which services find each other by name. A routed network
+ * also has a subnet that spans the nodes. Every manager applies these operations deterministically.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, optional, type Reader, record, string } from '../../../../base/wire/decode.js'

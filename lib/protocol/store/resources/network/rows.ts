@@ -1,4 +1,7 @@
-/** The records of networks. The default network is always in the table, and never stored. */
+/**
+ * Declares the replicated store's table of networks, indexed by id and by name. The cluster's default network is always in the
+ * table, but is never written to a snapshot. A routed network is one whose container addresses work on every node.
+ */
 
 import { string } from '../../../../base/wire/decode.js'
 import { defaultNetwork, type Network, type RoutedNetwork } from '../../../../model/traffic/network.js'
@@ -52,7 +55,7 @@ export const networks = defineResource({
         /** Includes the default network. */
         networks: () => table.values(),
         networksIn: (namespace: string) => table.valuesIn(namespace),
-        /** Leaves out the networks that come with namespaces. */
+        /** Excludes the `default` network that is created with each namespace. */
         networkCount: () => table.size - ofNamespaces.size,
         routedNetwork: (id: string) => routed.get(id),
         routedNetworks: (): readonly RoutedNetwork[] => [...routed.values()],

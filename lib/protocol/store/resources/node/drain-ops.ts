@@ -1,11 +1,17 @@
-/** The operations that pace the drain of a node. Pure. */
+/**
+ * The Raft log operations that track a node's drain (moving its tasks elsewhere) and the shutdown of its host. Every manager
+ * applies them deterministically.
+ */
 
 import { array, boolean, natural, number, string } from '../../../../base/wire/decode.js'
 import { stoppedNamesMax } from '../../../../model/tasks/rollout.js'
 import { operation } from '../../operation.js'
 
 export const drainOps = {
-  /** Follows the `node.update` that drains the node. */
+  /**
+   * Sets the drain's deadline, after the `node.update` that drains the node. With `isHolding`, tasks that no other node can take
+   * keep running until then.
+   */
   'node.drain': operation(
     { level: 3, fields: { id: string, timeoutMs: natural, isHolding: boolean } },
     (draft, { id, timeoutMs, isHolding }) => {

@@ -1,4 +1,8 @@
-/** The operations on nodes. Pure. */
+/**
+ * The Raft log operations that create, update and remove node records. Every manager applies them to its own tables, so they must
+ * be deterministic. An ephemeral worker is one that has no data directory; its record is deleted automatically after it goes
+ * down.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import {
@@ -108,7 +112,8 @@ export const nodeOps = {
         throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'nodes', size: size + 1, limit: nodesMax })
       }
       writeWithinBound(draft, record)
-      // The node has got the old node's labels. A later node of this name starts without them.
+      // After disaster recovery, `rebuild.nodes` lists the old cluster's nodes. This node has inherited the labels of the old
+      // node with its name, so remove that entry. A later node with the same name starts without them.
       const { rebuild } = draft.tables.cluster ?? {}
       if (draft.tables.cluster === undefined || isEphemeral || !rebuild?.nodes.some((old) => old.name === name)) return
       const nodes = rebuild.nodes.filter((old) => old.name !== name)
@@ -359,7 +364,10 @@ function dropNode(draft: StoreDraft, { id, name }: Node, message: string): void 
   withdrawNode(draft, id)
 }
 
-/** Removes the records of the lost managers. Otherwise the leader would add them to raft again. */
+/**
+ * Removes every manager except `keep`, when the cluster is recovered from one survivor. Otherwise the leader would add the lost
+ * managers to Raft again.
+ */
 export function keepOneManager(draft: StoreDraft, keep: string): void {
   const survivor = nodeOf(draft, keep)
   if (survivor.role !== 'manager')

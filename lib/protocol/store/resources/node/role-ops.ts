@@ -1,4 +1,8 @@
-/** Applies role changes. Each change also updates the cluster record, which members watch, so they learn of it at once. Pure. */
+/**
+ * The Raft log operations that promote and demote nodes, which every manager applies. `node.desire` stores the requested role in
+ * `becoming`, and `node.become` completes the change. Both also update the cluster record, which peers watch, so they learn of
+ * the change at once. Pure.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { boolean, natural, oneOf, string } from '../../../../base/wire/decode.js'

@@ -1,4 +1,7 @@
-/** The records of nodes, by id and by name. */
+/**
+ * Defines the node table of the managers' replicated store: how a record is encoded, what a backup keeps of it, which events a
+ * change emits, and the lookups by id and name.
+ */
 
 import { boolean, oneOf, string } from '../../../../base/wire/decode.js'
 import { holdLabel } from '../../../../model/level.js'
@@ -85,7 +88,7 @@ function operatorFieldsOf(node: Node): Node | undefined {
   const { id, name, role, createdAtMs, stateAtMs, version, isOwnAvailability } = node
   // A node that drained itself for a stop reactivates itself on restart. In the new cluster it could not.
   const availability = isOwnAvailability === true ? 'active' : node.availability
-  // The hold label only concerns the releases of the old cluster's managers.
+  // `holdLabel` caps the feature level so that managers can be downgraded, which only concerns the old cluster.
   const labels = Object.fromEntries(Object.entries(node.labels).filter(([key]) => key !== holdLabel))
   if (availability === 'active' && Object.keys(labels).length === 0) return undefined
   const nothing = { raftId: undefined, certificate: undefined, description: undefined, becoming: undefined }
@@ -122,7 +125,7 @@ function nodeBytes(node: Node | undefined): number {
   if (node === undefined) return 0
   const { name, address, labels, description } = node
   const { hostname = '', os = '', arch = '', drivers = [], driverStatus, driverAbilities, generic } = description ?? {}
-  // Reserve `aboutBytesMin` from the start, so that a node that has joined has room for a typical description.
+  // Reserve `descriptionBytesMin` from the start, so that a node that has joined has space for a typical description.
   return (
     Math.max(
       aboutBytesMin,

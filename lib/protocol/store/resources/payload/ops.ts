@@ -1,4 +1,7 @@
-/** The operations on secrets and configs. Secret values stay sealed. Pure. */
+/**
+ * The Raft log operations on secrets and configs, which are together called payloads. Every manager applies them. Secret values
+ * stay encrypted (`sealed`) throughout. Pure.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, optional, record, string } from '../../../../base/wire/decode.js'
@@ -19,7 +22,7 @@ const named = { id: string, name: string, labels: record(string) }
 const optionals = { namespace: optional(string), note: optional(string) }
 
 export const payloadOps = {
-  /** The leader sealed the value for this id, so the log never holds the plaintext. */
+  /** The leader encrypted the value for this id, so the log never holds the plaintext. */
   'secret.create': operation(
     { level: 1, fields: { ...named, sealed: bytes, ...optionals } },
     (draft, op) => {
@@ -58,6 +61,10 @@ export const payloadOps = {
   }),
 }
 
+/**
+ * Checks the id, the name and the namespace's quotas, and returns the fields that secrets and configs have in common. It may
+ * evict outdated payloads to stay within a quota.
+ */
 function newHead(
   draft: StoreDraft,
   kind: PayloadKind,

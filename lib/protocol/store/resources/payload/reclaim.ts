@@ -1,4 +1,7 @@
-/** Makes room for a new secret or config by dropping the earlier values that only old releases need. Pure. */
+/**
+ * Frees a namespace's quota for a new secret or config (a payload) by deleting outdated ones. A payload's value never changes, so
+ * a stack stores each new value as another generation. Generations that only earlier deploys need can be evicted. Pure.
+ */
 
 import type { PayloadHead, PayloadKind } from '../../../../model/data/payload.js'
 import { generationLabel, generationOf, stackLabel } from '../../../../model/stacks/stack-label.js'
@@ -8,7 +11,9 @@ import { labelBytes } from '../namespace/demand.js'
 import { canReclaimHistory, dropHistoryOf, lastUsesIn, stillUsed } from '../namespace/history.js'
 import { fitsQuota } from '../namespace/quotas.js'
 
-/** A stack's values that a later generation has replaced, and that no live work needs. Oldest first. */
+/**
+ * The payloads of stacks that a later generation has replaced and that are no longer in use. The least recently used comes first.
+ */
 export function dispensablePayloads(
   view: StoreView,
   namespace: string,
@@ -29,6 +34,10 @@ export function dispensablePayloads(
     }))
 }
 
+/**
+ * Evicts payloads, and the history that refers to them, until another one of `sizeBytes` fits the quotas or none is left to
+ * evict.
+ */
 export function reclaimPayloads(draft: StoreDraft, namespace: string | undefined, kind: PayloadKind, sizeBytes: number): void {
   const { tables } = draft
   const hasCapacity = (): boolean =>

@@ -1,4 +1,7 @@
-/** The records of secrets and of configs. Each kind has names of its own. */
+/**
+ * Defines the secret and config tables of the managers' replicated store. "Payload" covers both kinds, and a secret may have the
+ * same name as a config. A secret's value is stored encrypted (`sealed`); a backup decrypts it, and a restore encrypts it again.
+ */
 
 import { bytes, string } from '../../../../base/wire/decode.js'
 import type { Config } from '../../../../model/data/config.js'

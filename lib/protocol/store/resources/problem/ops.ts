@@ -1,4 +1,7 @@
-/** Applies changes of the webhook, of what it has received, and of host checks. Pure. */
+/**
+ * The Raft log operations behind problems, which are skein's built-in alerts. They set the alert webhook, record which active
+ * alerts it has received (notices), and store the findings of each node's host check. Every manager applies them. Pure.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, bytes, number, object, optional, string } from '../../../../base/wire/decode.js'

@@ -1,4 +1,7 @@
-/** The webhook, the problems that it has received, and the findings of host checks. */
+/**
+ * Defines the store's tables for problems, which are skein's built-in alerts: the alert webhook, the active alerts that it has
+ * received (notices), and the findings of each node's host check.
+ */
 
 import { array, bytes, number, object, string } from '../../../../base/wire/decode.js'
 import { type HostCheckRecord, type SentAlert, type WebhookRecord, webhookId } from '../../../../model/problem.js'
@@ -24,7 +27,7 @@ export const problems = defineResource({
       code: 34,
       key: string,
       form: openFields<SentAlert>({ id: text, kind: text, severity: text, title: text, sinceMs: plain(number) }),
-      // The old cluster has probably sent their ends since.
+      // The old cluster has probably reported these alerts as resolved since the backup.
       backup: 'dropped',
     }),
     hostCheck: kindOfRow({

@@ -1,4 +1,8 @@
-/** Keeps the jobs within their limits. Completed and cancelled jobs give way to new ones. Pure. */
+/**
+ * Enforces the limits on queues and jobs while a manager applies a command. Limits exist for the cluster, for each tenant (a
+ * namespace other than `default`, which is passed as undefined) and for all tenants together. Completed and cancelled ("spent")
+ * jobs are evicted before a new job is rejected. Pure.
+ */
 import { SkeinError } from '../../../../base/errors.js'
 import { nameKey } from '../../../../model/apps/lease.js'
 import { jobsBytesMax, jobsMax, type QueueRecord, queuesMax } from '../../../../model/apps/queue.js'
@@ -34,7 +38,7 @@ export function hasQueueCapacity(view: StoreView, namespace: string | undefined,
   )
 }
 
-/** Drops completed jobs until `more` fits, or none is left. Another namespace's go only at a limit that both share. */
+/** Evicts spent jobs until `more` fits, or none is left. Another namespace's jobs are evicted only at a limit that both share. */
 export function evictCompletedJobs(draft: StoreDraft, namespace: string | undefined, more: QueueSize): void {
   const { tables } = draft
   const fits = (): boolean => hasQueueCapacity(tables, namespace, more)
@@ -48,7 +52,7 @@ export function evictCompletedJobs(draft: StoreDraft, namespace: string | undefi
   for (const unit of ['jobs', 'bytes'] as const) evictShared(draft, namespace, unit, more[unit])
 }
 
-/** The namespace with the most completed jobs, or bytes of them, gives way first. */
+/** Frees capacity under a shared limit. Evicts first from the namespace with the most spent jobs, or bytes of them. */
 function evictShared(draft: StoreDraft, namespace: string | undefined, unit: keyof QueueSize, more: number): void {
   const [{ tables }, quota] = [draft, quotaOfUnit[unit]]
   const [used, spent] = [tables.queues.use[unit], tables.queues.spent[unit]]
@@ -86,7 +90,7 @@ export function reclaimQueueCapacity(draft: StoreDraft, namespace: string | unde
   const isCount = inAll(draft.tables.queues.use.jobs) + more.jobs > jobsMax
   const [what, limit, most] = isCount ? ['jobs', jobsMax, `${jobsMax} jobs`] : ['bytes of jobs', jobsBytesMax, '256 MiB of jobs']
   const message = `queue ${queue}: the cluster holds at most ${most}; add workers, or remove jobs with skein queue purge`
-  // The real size would tell of other namespaces.
+  // Report `limit + 1`, because the real size would reveal the usage of other namespaces.
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what, size: limit + 1, limit })
 }
 
@@ -101,7 +105,7 @@ export function admitQueue(draft: StoreDraft, namespace: string | undefined, que
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'queues', size: queuesMax + 1, limit: queuesMax })
 }
 
-/** A queue that has only completed jobs and no settings or schedules gives its place to a new queue. */
+/** At a limit on the number of queues, evicts one queue that has only spent jobs and no settings or schedules. */
 function evictQueue(draft: StoreDraft, namespace: string | undefined): void {
   const { queues } = draft.tables
   const isOwnLimit = !fitsQuota(draft.tables, namespace, 'queues', 1) || queues.use.queues.of(namespace) >= queuesMax

@@ -1,20 +1,21 @@
 /**
- * The finished jobs that were dropped or replaced lately. A caller can ask for a result only after `add` has responded, and must ask
- * again after an election. A quick job is gone by then. Every manager keeps this in memory; no command or snapshot reads it.
+ * A short-lived cache of finished queue jobs that were deleted or replaced, so that their results can still be read. A caller can
+ * ask for a result only after `add` has responded, and must ask again after an election; a quick job may be gone by then. Every
+ * manager keeps this in memory, and no command or snapshot reads it.
  */
 import type { JobRecord } from '../../../../model/apps/queue.js'
 import { bytesOf } from './job-index.js'
 
 /** Counted from the end of the job. */
 const retentionMs = 60_000
-/** Of each of the two generations. */
+/** The size limit of each of the two generations. When the young one is full or too old, it replaces the old one. */
 const bytesMax = 16 * 1024 * 1024
 const bytesPerRecord = 200
 
 interface Dropped {
-  /** Has no data. */
+  /** The job's record, with its `data` cleared. */
   readonly job: JobRecord
-  /** The index of the last command in which the id meant this job. */
+  /** The log index of the last command in which the id referred to this job. */
   readonly lastIn: number
   isReused: boolean
 }
@@ -44,7 +45,7 @@ export class DroppedJobs {
     this.#youngBytes += bytesPerRecord + bytesOf(ending)
   }
 
-  /** The id belongs to a kept job again. */
+  /** Records that a job in the store uses this id again, so that `get` no longer returns the dropped job. */
   markReused(queue: string, id: string): void {
     const last = this.#findLast(queue, id, always)
     if (last !== undefined) last.isReused = true

@@ -1,4 +1,8 @@
-/** The jobs of one queue, in the orders that its operations need. No operation visits more jobs than it changes. Pure. */
+/**
+ * Every manager's in-memory index of one queue's jobs, sorted so that no operation visits more jobs than it changes. Jobs with
+ * the same `group` run one at a time, in order. A job's `hold` names the lease of the worker that runs it; the hold is "revoked"
+ * if the job was cancelled or replaced and that attempt has not ended yet. Pure.
+ */
 import {
   isFinished,
   isRevoked,
@@ -14,8 +18,9 @@ type GroupPosition = Pick<JobRecord, 'group' | 'seq'>
 export type JobIndexView = Omit<JobIndex, 'put'>
 
 /**
- * A job that has lost this many workers may be what kills them. A process runs one such job of a queue at a time, so the jobs
- * that only ran beside it do not die with it. With 1, an ordinary crash would slow down all the jobs that it interrupted.
+ * A job that has lost this many workers is suspected of crashing them. A process runs only one suspect of a queue at a time, so
+ * that jobs that merely ran concurrently with the culprit do not keep dying with it. With 1, an ordinary crash would slow down
+ * all the jobs that it interrupted.
  */
 const suspectLosses = 2
 
@@ -24,7 +29,7 @@ const byPriority = (a: JobRecord, b: JobRecord): number => b.priority - a.priori
 const byGroup = (a: GroupPosition, b: GroupPosition): number => (a.group === b.group ? a.seq - b.seq : a.group < b.group ? -1 : 1)
 
 export class JobIndex {
-  /** `keyIn(namespace, name)`. */
+  /** The queue's key in the tables: `keyIn(namespace, name)`. */
   readonly key: string
   readonly #jobs = new Map<string, JobRecord>()
   readonly #states = Object.fromEntries(jobStates.map((state) => [state, new OrderedList(byTime)])) as Record<
@@ -54,7 +59,7 @@ export class JobIndex {
   get sizeBytes(): number {
     return this.#sizeBytes
   }
-  /** The number of completed and cancelled jobs. These are history, and give way to new jobs. */
+  /** The number of completed and cancelled jobs. They are kept as history, and may be evicted for new jobs. */
   get spent(): number {
     return this.#states.completed.size + this.#states.cancelled.size
   }
@@ -62,7 +67,7 @@ export class JobIndex {
     const [completed, cancelled] = [this.#states.completed.first, this.#states.cancelled.first]
     return cancelled !== undefined && (completed === undefined || byTime(cancelled, completed) < 0) ? cancelled : completed
   }
-  /** In no fixed order. */
+  /** The jobs with a revoked hold, in no fixed order. */
   get revoked(): ReadonlySet<JobRecord> {
     return this.#revoked
   }
@@ -83,7 +88,7 @@ export class JobIndex {
   slice(state: QueueJobState, count: number, from?: TimePosition): readonly JobRecord[] {
     return this.#states[state].slice(count, from)
   }
-  /** The first delayed jobs that only wait for their time. */
+  /** The earliest delayed jobs, except those that are reserved for a late result from a worker whose lease expired. */
   nextDue(count: number): readonly JobRecord[] {
     const jobs = this.slice('delayed', count + this.#reserved)
     return jobs.filter(({ tries }) => tries.reservation === undefined).slice(0, count)
@@ -93,7 +98,7 @@ export class JobIndex {
     const [job] = this.#grouped.slice(1, { group, seq: 0 })
     return this.#revokedByGroup.get(group) ?? (job?.group === group ? job : undefined)
   }
-  /** The only job of the group that has a `lostTurn`. */
+  /** The group's job whose worker lost its lease but may still report a success (`lostTurn`). A group has at most one. */
   lostIn(group: string): JobRecord | undefined {
     return this.#lostByGroup.get(group)
   }

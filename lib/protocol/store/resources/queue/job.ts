@@ -1,13 +1,19 @@
-/** Makes the records of jobs. Equal parts are shared between records, which halves the memory of a long queue. Pure. */
+/**
+ * Builds the store's immutable records of queue jobs. Equal parts are shared between records, which halves the memory of a long
+ * queue. Pure.
+ */
 import type { JobAttempts, JobHold, JobPolicy, JobRecord, QueueJobState } from '../../../../model/apps/queue.js'
 
-/** The lease of a revoked hold that came from a backup. */
+/**
+ * A placeholder lease id. A backup has no leases, so it stores this for a cancelled or replaced job whose attempt was still
+ * running.
+ */
 export const noLease = ''
 
 export const noAttempts: JobAttempts = Object.freeze({ attempt: 0, failures: 0, losses: 0, errors: Object.freeze([]) })
 const triedOnce: JobAttempts = Object.freeze({ ...noAttempts, attempt: 1 })
 
-/** Not a spread, which is several times slower on a frozen object. */
+/** Copies the job with a new state. It lists the fields, because a spread is several times slower on a frozen object. */
 export function withJobState(
   job: JobRecord,
   state: QueueJobState,
@@ -24,20 +30,21 @@ export function withNextAttempt(tries: JobAttempts): JobAttempts {
   return tries === noAttempts ? triedOnce : { ...withoutLostTurn(tries), attempt: tries.attempt + 1 }
 }
 
-/** From now on, no late success counts. */
+/** Forgets the attempt whose worker lost its lease (`lostTurn`), so that a late report of its success is ignored. */
 export function withoutLostTurn(tries: JobAttempts): JobAttempts {
   if (tries.lostTurn === undefined) return tries
   const { lostTurn: _, ...rest } = withoutReservation(tries)
   return rest
 }
 
+/** Removes the reservation, which keeps a job from other workers while its lost worker may still report a result. */
 export function withoutReservation({ reservation: _, ...rest }: JobAttempts): JobAttempts {
   return rest
 }
 
 let lastPolicy: JobPolicy = [0, 0, 0, 0]
 
-/** Neighbouring jobs nearly always have the same policy. */
+/** Returns the previous policy array if it is equal to this one. Consecutive jobs nearly always have the same policy. */
 export function internPolicy(policy: JobPolicy): JobPolicy {
   const last = lastPolicy
   if (policy[0] !== last[0] || policy[1] !== last[1] || policy[2] !== last[2] || policy[3] !== last[3]) lastPolicy = policy

@@ -1,4 +1,7 @@
-/** The changes of keys that commit together with a job. Pure. */
+/**
+ * Applies the key-value checks and writes that an app commits atomically with adding or completing a queue job. Runs on every
+ * manager, as part of the job's Raft command. Pure.
+ */
 import { SkeinError } from '../../../../base/errors.js'
 import { array, bytes, integer, natural, object, optional, type Read, type Reader, string } from '../../../../base/wire/decode.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
@@ -28,7 +31,10 @@ export function changeKeys(draft: StoreDraft, { checks, writes }: KeyChanges, na
   }
 }
 
-/** Makes all the changes, or none and returns why. The text is stored, so it must not use messages that releases may reword. */
+/**
+ * Makes all the changes, or makes none and returns the reason. The reason is stored in the replicated state, so it must not
+ * include error messages that another skein version may reword.
+ */
 export function tryToChangeKeys(
   draft: StoreDraft,
   { checks, writes }: KeyChanges,

@@ -1,4 +1,9 @@
-/** What happens to the jobs of a lease that has ended. Pure. */
+/**
+ * Requeues the running jobs of a queue worker whose lease has ended. Every manager applies this. Pure.
+ *
+ * The worker may only have been blocked, so a job remembers the lost attempt (`lostTurn`), whose late success still counts. A job
+ * may also be reserved: kept from other workers for a while, to wait for that report.
+ */
 
 import { type LeaseRecord, longerLeaseMs } from '../../../../model/apps/lease.js'
 import { isRevoked, type JobAttempts, type JobRecord, workerOf } from '../../../../model/apps/queue.js'
@@ -7,10 +12,13 @@ import { withJobState, withoutReservation } from './job.js'
 import { hasJobControl } from './queries.js'
 import { endRevoked, markJobDead, putBack, type QueueTotalsDelta, settleQueue, withError, writeJob } from './transitions.js'
 
-/** A job may lose as many workers as it has attempts, within these bounds. With fewer, ordinary crashes would kill jobs. */
+/**
+ * A job is dead-lettered once it has lost as many workers as its `attemptsMax`, clamped to this range. With a lower minimum,
+ * ordinary crashes would dead-letter jobs.
+ */
 const [lossesMin, lossesMax] = [3, 10]
 
-/** What an expiry stores in each job. */
+/** What the expiry of a lease stores in each of its jobs: the minimum lease duration for the retry, and the reservation. */
 export type JobLeaseExpiry = Pick<JobAttempts, 'leaseMsMin' | 'reservation'>
 
 export function expiryOf(
@@ -21,7 +29,10 @@ export function expiryOf(
   return { leaseMsMin: longerLeaseMs(ttlMs), ...(reserveMs > 0 && { reservation: { lease: id, node, epoch, forMs: reserveMs } }) }
 }
 
-/** The holder of a lease aborts its jobs before the lease can end. A loss is no failure: the handler may never have started. */
+/**
+ * Requeues or dead-letters the jobs of a lease. Its worker aborts them before the lease can end. A lost attempt does not count as
+ * a failure, because the handler may never have started.
+ */
 export function freeJobsOf(
   draft: StoreDraft,
   { id, stopping = [] }: Pick<LeaseRecord, 'id' | 'stopping'>,
@@ -34,7 +45,7 @@ export function freeJobsOf(
       continue
     }
     const lostTurn = job.hold?.turn ?? ''
-    // The supervisor has killed a process that was stopping, which says nothing about the job.
+    // The worker had announced its shutdown before its supervisor killed it, so the loss does not count against the job.
     if (stopping.includes(workerOf(lostTurn))) {
       handBack(draft, job, { ...job.tries, lostTurn, ...(expiry?.reservation && expiry) })
       continue
@@ -64,7 +75,10 @@ export function releaseAll(draft: StoreDraft, lease: string): void {
   for (const job of inOrder(draft.tables.queues.reservedFor(lease))) releaseReservedJob(draft, job)
 }
 
-/** The holder runs again. It may never report some of the jobs, because the response that brought them came too late. */
+/**
+ * Shortens the wait once the worker is responsive again. It may never report some of the jobs, because the response that assigned
+ * them arrived too late.
+ */
 export function shortenReservation(draft: StoreDraft, lease: string, forMs: number): void {
   for (const job of inOrder(draft.tables.queues.reservedFor(lease))) {
     const { reservation } = job.tries

@@ -1,4 +1,9 @@
-/** The operations that add jobs and look after a queue. Pure. */
+/**
+ * The Raft log operations that add, cancel, retry and purge jobs, and configure a queue. Every manager applies them. Pure.
+ *
+ * A job's `hold` names the worker that runs it. A job that is cancelled or replaced while it runs keeps a "revoked" hold until
+ * that attempt ends. A "reserved" job waits for a late result from a worker whose lease expired.
+ */
 
 import {
   array,
@@ -43,8 +48,8 @@ const choice = { queue: string, ids: optional(array(string)), count: natural }
 
 export const queueOps = {
   /**
-   * Skips a job whose id is kept, unless `replace` lists its position. If it skips all jobs, it also skips the keys. The result is
-   * the first new `seq`.
+   * Skips a job whose id already exists, unless `replace` lists its position. If it skips all jobs, it also skips the key-value
+   * changes in `keys`. The result is the first new `seq`.
    */
   'queue.add': operationInNamespace(
     {
@@ -64,7 +69,7 @@ export const queueOps = {
       }
       const was = recordOf(draft, name, namespace)
       let seq = was.nextSeq
-      // The index has the copy of the key that its jobs share.
+      // Reuse the index's key string, so that all jobs of the queue share one copy in memory.
       for (const [at, job] of fresh.entries())
         writeJob(draft, newRecord(draft, queues.index(key).key || key, seq++, addedIn[at] ?? 0, job))
       writeQueue(draft, key, { ...was, nextSeq: seq, added: was.added + fresh.length })
@@ -140,7 +145,10 @@ export const queueOps = {
       draft.result = jobs.length
     },
   ),
-  /** Lets at most `count` delayed jobs wait, and drops at most `count` finished jobs, whose time has come. */
+  /**
+   * Moves at most `count` due jobs from `delayed` to `waiting`, and deletes at most `count` finished jobs that are past their
+   * retention.
+   */
   'queue.tidy': operationInNamespace(
     { level: 5, isAnonymous: true, fields: { queue: string, count: natural } },
     (draft, { queue, count, namespace }) => {
@@ -153,7 +161,7 @@ export const queueOps = {
       settleQueue(draft, key, count)
     },
   ),
-  /** Ends the wait for the holder of an expired lease. */
+  /** Stops waiting for the worker of an expired lease, and offers its reserved jobs to all workers. */
   'queue.release': operation({ level: handBackLevel, isAnonymous: true, fields: { lease: string } }, (draft, op) =>
     releaseAll(draft, op.lease),
   ),
@@ -180,7 +188,10 @@ function withoutKnown(
   return [...fresh.values()]
 }
 
-/** A job that is replaced before it finishes has no result, so its callers get that of the replacement. */
+/**
+ * The log index that distinguishes a new job from others with its id. A job that is replaced before it finishes has no result, so
+ * the replacement inherits its index, and its callers get the replacement's result.
+ */
 export function addedInOf(draft: StoreDraft, replaced?: JobRecord): number {
   if (replaced !== undefined && !isFinished(replaced)) return replaced.addedIn
   return hasJobHistory(draft.tables) ? draft.version : 0

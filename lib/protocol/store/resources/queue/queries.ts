@@ -1,4 +1,7 @@
-/** What apply and the leader both ask about a queue. Pure. */
+/**
+ * Read-only queries on a job queue, used both when managers apply a command and by the leader's own code. `key` identifies a
+ * queue by namespace and name, and `lease` identifies a worker process. Pure.
+ */
 
 import { defaultKeep, type JobRecord, jobControlLevel, jobHistoryLevel } from '../../../../model/apps/queue.js'
 import { levelOf } from '../../../../model/level.js'
@@ -6,11 +9,18 @@ import type { StoreView } from '../../view.js'
 import { startsLeft } from './rate.js'
 import type { QueueView } from './tables.js'
 
-/** Of one queue. Without this bound, large completed jobs would fill every snapshot. */
+/**
+ * The most bytes of completed and cancelled jobs that one queue keeps. Without this bound, large completed jobs would fill every
+ * snapshot.
+ */
 const spentBytesMax = 32 * 1024 * 1024
-/** One command frees all jobs of a lease. More would stall every manager for a large part of an election timeout. */
+/**
+ * The most jobs that one lease may hold. One command frees them all, and more would stall every manager for a large part of an
+ * election timeout.
+ */
 const heldMax = 10_000
 
+/** True if the cluster's feature level supports cancelling and replacing jobs, rate limits and late results. */
 export function hasJobControl(view: Pick<StoreView, 'cluster'>): boolean {
   return levelOf(view.cluster) >= jobControlLevel
 }
@@ -23,7 +33,9 @@ export function countStartableJobs(queues: QueueView, key: string, nowMs: number
   return Math.max(0, Math.min(index.count('waiting'), capacity, startsLeft(record, nowMs)))
 }
 
-/** The job that this lease gets next, unless the queue is paused or at its limit. */
+/**
+ * The job that this lease gets next, unless it already holds `heldMax`. `countStartableJobs` covers the queue's pause and limits.
+ */
 export function nextFor(queues: QueueView, key: string, lease: string): JobRecord | undefined {
   return queues.countHeldBy(lease) < heldMax ? queues.index(key).nextFor(lease) : undefined
 }
@@ -38,12 +50,13 @@ export function nextToDrop(queues: QueueView, key: string): { readonly job: JobR
   return { job, atMs: isOver ? 0 : job.atMs + (settings?.keepMs ?? defaultKeep.keepMs) }
 }
 
-/** The jobs that need a worker now. Delayed and blocked jobs count once they wait. */
+/** The number of jobs that need a worker now. Delayed and blocked jobs count only once they become `waiting`. */
 export function backlogOf(queues: QueueView, key: string): number {
   const index = queues.index(key)
   return index.count('active') + (queues.record(key)?.isPaused ? 0 : index.count('waiting'))
 }
 
+/** True if the cluster's feature level lets jobs record the log index at which they were added (`addedIn`). */
 export function hasJobHistory(view: Parameters<typeof hasJobControl>[0]): boolean {
   return levelOf(view.cluster) >= jobHistoryLevel
 }

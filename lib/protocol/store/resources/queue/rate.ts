@@ -1,9 +1,12 @@
-/** A queue's rate, as a sliding window. The starts are stored, so a new leader continues the count. Pure. */
+/**
+ * A queue's rate limit: at most `rateMax` jobs start within a sliding window. The start times are stored in the replicated queue
+ * record, so a new leader continues the count. Pure.
+ */
 import { defaultRateWindowMs, type QueueRecord } from '../../../../model/apps/queue.js'
 
 /**
- * Starts within one such part of the window share an entry, with the time of the last. So the rate is never exceeded, and a job
- * waits at most one part too long. More parts would enlarge the queue's record.
+ * The window is divided into this many buckets. Starts within one bucket share an entry, with the time of the last. So the rate
+ * is never exceeded, and a job waits at most one bucket too long. More buckets would enlarge the queue's record.
  */
 const parts = 50
 

@@ -1,4 +1,7 @@
-/** The records of queues, jobs and schedules. No watcher receives their changes. */
+/**
+ * Defines how the managers' replicated store encodes and backs up queues, jobs and job schedules. A "form" is the codec of a
+ * record. Store watchers do not receive changes to these rows.
+ */
 
 import {
   array,
@@ -61,7 +64,10 @@ const errorForm = openFields<JobError>({
 const triesForm = openFields<JobAttempts>({ attempt: count, failures: count, losses: count, errors: list(errorForm) })
 const holdForm = maybe(openFields<JobHold>({ lease: text, node: text, turn: text }))
 
-/** Written out, because a snapshot may hold a million jobs. A job that was never started omits three fields, and `addedIn` comes last unless it is 0. */
+/**
+ * Hand-written, because a snapshot may hold a million jobs. A job that was never started omits three fields, and `addedIn` comes
+ * last unless it is 0.
+ */
 const jobForm: Form<JobRecord> = {
   pack({ queue, id, seq, data, priority, group, policy, addedAtMs, addedIn, state, atMs, tries, hold, result }) {
     const parts: unknown[] = [queue, id, seq, asBytes(data), priority, group, policy, addedAtMs, jobStates.indexOf(state), atMs]
@@ -120,7 +126,11 @@ const scheduleForm = openFields<JobScheduleRecord>({
   delay: maybe(plain(object({ reason: oneOf(...delayReasons), untilMs: natural }))),
 })
 
-/** A backup holds no leases, so an active or reserved job waits again. `queue.tidy` ends a revoked hold, which also frees its group. */
+/**
+ * Detaches a job from its worker, because a backup has no leases. A job that is running, or reserved for a lost worker, becomes
+ * `waiting`. One that was cancelled or replaced while running keeps a `hold` without a lease; `queue.tidy` ends that hold, which
+ * also unblocks the job's group.
+ */
 function unheld(job: JobRecord): JobRecord {
   if (job.state === 'active') return withJobState(job, 'waiting', job.atMs)
   if (job.tries.reservation !== undefined)
@@ -135,7 +145,7 @@ export const queues = defineResource({
       code: 37,
       key: string,
       form: jobForm,
-      // A restored cluster has a new log.
+      // `addedIn` is a Raft log index, and a restored cluster has a new log.
       backup: { save: unheld, restore: (job) => ({ ...job, addedIn: 0 }) },
       isFlat: true,
       keepsEveryWrite: true,

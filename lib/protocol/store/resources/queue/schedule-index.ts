@@ -1,4 +1,7 @@
-/** The job schedules of all queues, in the orders that the leader needs. No query visits more schedules than it returns. Pure. */
+/**
+ * Every manager's in-memory index of job schedules, which add jobs to a queue by a cron expression or an interval. They are
+ * sorted in the orders that the leader needs, so that no query visits more schedules than it returns. Pure.
+ */
 import { type JobScheduleRecord, wakeMsOf } from '../../../../model/apps/job-schedule.js'
 import { keyIn, namespaceOfKey } from '../../../../model/apps/lease.js'
 import { jobKey } from '../../../../model/apps/queue.js'
@@ -11,7 +14,10 @@ type Order = (a: JobScheduleRecord, b: JobScheduleRecord) => number
 
 const byText = (a: string, b: string): number => (a === b ? 0 : a < b ? -1 : 1)
 const byKey: Order = (a, b) => byText(a.queue, b.queue) || byText(a.id, b.id)
-/** The difference of two finished schedules is NaN, which counts as a tie. */
+/**
+ * Orders by when the leader next has to act. That is Infinity for a finished schedule, so two of them differ by NaN, which counts
+ * as a tie.
+ */
 const byWake: Order = (a, b) => wakeMsOf(a) - wakeMsOf(b) || byKey(a, b)
 const byLatestPlan: Order = (a, b) => b.plannedAtMs - a.plannedAtMs || byKey(a, b)
 
@@ -34,11 +40,11 @@ export class ScheduleIndex {
   countOf(queue: string): number {
     return this.#ofQueues.get(queue)?.count ?? 0
   }
-  /** In no fixed order. */
+  /** The schedules whose due job cannot be added at present, in no fixed order. */
   delayedOf(queue: string): ReadonlySet<JobScheduleRecord> | undefined {
     return this.#ofQueues.get(queue)?.delayed
   }
-  /** Those that have skipped at least their last two times, in no fixed order. */
+  /** The schedules that have skipped at least their last two occurrences, in no fixed order. */
   skippingOf(queue: string): Iterable<JobScheduleRecord> {
     return this.#ofQueues.get(queue)?.skipping ?? []
   }

@@ -1,4 +1,7 @@
-/** The operations on job schedules. The leader computes every time, because the managers' time zone data can differ. Pure. */
+/**
+ * The Raft log operations on job schedules, which add jobs to a queue by a cron expression or an interval. Every manager applies
+ * them, but only the leader computes the due times, because the managers' time zone data can differ. Pure.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, object, oneOf, optional, type Read, string } from '../../../../base/wire/decode.js'
@@ -39,9 +42,12 @@ const firing = object({
 })
 export type ScheduleFiring = Read<typeof firing>
 
-/** An outage starts one span, and a jump of the clock with its correction two. */
+/**
+ * A cron schedule remembers this many spans of consecutive times that have fired (`used`), so that they do not fire again if the
+ * clock is set back. An outage starts one new span; a clock jump and its correction start two.
+ */
 const spansRetained = 8
-/** A delayed job is tried again after half of its delay, within these bounds. */
+/** If a due job cannot be added, the schedule retries after half of the time by which it is overdue, within these bounds. */
 const [retryMsMin, retryMsMax] = [1_000, 30_000]
 
 export const scheduleOps = {
@@ -172,7 +178,7 @@ function delayed(schedule: JobScheduleRecord, dueMs: number, reason: 'full' | 't
   return { ...schedule, delay: { reason, untilMs: schedule.plannedAtMs + waitMs } }
 }
 
-/** The earliest span is forgotten first, because the clock is least likely to return there. */
+/** Records `dueMs` as fired. The earliest span is forgotten first, because the clock is least likely to return there. */
 function withUsed({ timing, used, isAfterGap }: JobScheduleRecord, dueMs: number): readonly ScheduleSpan[] {
   if (!('cron' in timing)) return used
   const current = isAfterGap ? undefined : used.at(-1)

@@ -1,4 +1,9 @@
-/** The tables of queues and their jobs. Pure. */
+/**
+ * Every manager's in-memory tables of queues, jobs and job schedules, with their indexes and usage counters. Pure.
+ *
+ * A worker holds its running jobs under a lease. A "turn" is the id of the request in which it took them. A "reserved" job waits
+ * for a late result from a worker whose lease expired.
+ */
 import type { JobScheduleRecord } from '../../../../model/apps/job-schedule.js'
 import { keyIn, namespaceOfKey } from '../../../../model/apps/lease.js'
 import { type JobRecord, type JobReservation, jobKey, jobStates, type QueueRecord } from '../../../../model/apps/queue.js'
@@ -23,7 +28,7 @@ export class QueueTables {
   readonly #indexes = new Map<string, JobIndex>()
   /** The active jobs of each lease, by turn. */
   readonly #held = new Map<string, { count: number; readonly turns: Map<string, Set<JobRecord>> }>()
-  /** By the lease that has expired. */
+  /** The reserved jobs, by the id of the expired lease. */
   readonly #reserved = new Map<string, Set<JobRecord>>()
   readonly #use = { queues: new NamespaceCounter(), jobs: new NamespaceCounter(), bytes: new NamespaceCounter() }
   readonly #spent = { jobs: new NamespaceCounter(), bytes: new NamespaceCounter() }
@@ -64,7 +69,7 @@ export class QueueTables {
   get use(): Readonly<Record<'queues' | 'jobs' | 'bytes', NamespaceCounts>> {
     return this.#use
   }
-  /** The part of `use` that can give way. */
+  /** The part of `use` that completed and cancelled jobs take. They can be evicted. */
   get spent(): Readonly<Record<'jobs' | 'bytes', NamespaceCounts>> {
     return this.#spent
   }
@@ -72,7 +77,7 @@ export class QueueTables {
   record(key: string): QueueRecord | undefined {
     return this.#records.get(key)
   }
-  /** Empty for an unknown queue. Ask again after a write. */
+  /** Empty for an unknown queue. Call this again after a write, which may replace the index. */
   index(key: string): JobIndexView {
     return this.#indexes.get(key) ?? noJobs
   }

@@ -1,4 +1,9 @@
-/** How a job changes its state. The command that frees a group also unblocks its next job. Pure. */
+/**
+ * The state transitions of a queue job, which every manager applies. Pure.
+ *
+ * Jobs with the same `group` run one at a time, so the command that finishes one also unblocks the next. A job's `hold` names the
+ * worker that runs it. It is "revoked" if the job is cancelled or replaced during the attempt.
+ */
 
 import {
   type JobAttempts,
@@ -26,7 +31,7 @@ export function dropJob(draft: StoreDraft, job: JobRecord): void {
   unblockNext(draft, job)
 }
 
-/** Drops a job that nobody asked to remove. Its caller may be just about to ask for the result. */
+/** Evicts a finished job, but caches it briefly, because its caller may be just about to ask for the result. */
 export function dropFinished(draft: StoreDraft, job: JobRecord): void {
   dropJob(draft, job)
   draft.tables.queues.dropped.add(job, draft.atMs, draft.version)
@@ -81,7 +86,7 @@ export function completeJob(draft: StoreDraft, job: JobRecord, tries: JobAttempt
   unblockNext(draft, job)
 }
 
-/** A running attempt keeps its hold, and so its group and its place under `concurrencyMax`. */
+/** A running attempt keeps its hold, so it still blocks its group and counts against `concurrencyMax`. */
 export function cancelJob(draft: StoreDraft, job: JobRecord): void {
   const hold = job.hold && { group: job.group, revokedAtMs: draft.atMs, ...job.hold }
   writeJob(draft, withJobState(job, 'cancelled', draft.atMs, withoutLostTurn(job.tries), hold))
@@ -116,7 +121,7 @@ export function withError(
   const [earlier, last] = [tries.errors.slice(1 - errorsRetained), tries.errors.at(-1)]
   const node = (hold ?? last)?.node ?? ''
   const error = { attempt: tries.attempt, atMs: draft.atMs, node, reason, message, ...(stack && { stack }) }
-  // Most retries fail in the same place.
+  // Most retries fail in the same place, so only the later of two equal stack traces is stored.
   return { ...tries, errors: [...(last?.stack === stack ? earlier.with(-1, { ...last, stack: '' }) : earlier), error] }
 }
 
@@ -141,14 +146,17 @@ export function markJobDead(draft: StoreDraft, job: JobRecord, tries: JobAttempt
   unblockNext(draft, job)
 }
 
-/** Doubles with each failure. Up to a quarter is added, so that jobs that failed together do not return together. */
+/**
+ * Exponential backoff with up to 25% jitter, so that jobs that failed together are not retried together. The jitter is a hash,
+ * because every manager must compute the same delay.
+ */
 function backoffOf({ seq, policy: [, firstMs, maxMs] }: JobRecord, failures: number): number {
   const baseMs = firstMs * 2 ** Math.min(failures - 1, 40)
   const share = (Math.imul(seq + failures * 40_503, 0x9e3779b1) >>> 24) / 1024
   return Math.min(Math.floor(baseMs * (1 + share)), maxMs)
 }
 
-/** Puts an active job back. It goes before the jobs that wait, as it did when it was taken. */
+/** Requeues an active job ahead of the waiting jobs, where it was when it was taken. */
 export function putBack(draft: StoreDraft, job: JobRecord, tries: JobAttempts): void {
   const oldest = draft.tables.queues.index(job.queue).first('waiting') ?? job
   writeJob(draft, withJobState(job, 'waiting', Math.min(job.atMs, oldest.atMs), tries))

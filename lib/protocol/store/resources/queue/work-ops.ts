@@ -1,4 +1,10 @@
-/** The operations of a worker, which ends attempts and takes the next jobs. Pure. */
+/**
+ * The Raft log operations by which a queue worker reports finished attempts (`ends`) and takes its next jobs. Every manager
+ * applies them. Pure.
+ *
+ * A running job's `hold` names the worker's lease and the `turn`, which is the id of the exchange that took the job. A report
+ * must name that turn, so an older attempt cannot end a newer one. After the lease is lost, the turn is kept as `lostTurn`.
+ */
 
 import { array, boolean, bytes, natural, object, oneOf, optional, type Read, string } from '../../../../base/wire/decode.js'
 import { handBackLevel, keyIn } from '../../../../model/apps/lease.js'
@@ -50,8 +56,9 @@ const nothing = { jobs: 0, bytes: 0 }
 
 export const workOps = {
   /**
-   * Ignores the end of an attempt that no longer holds its job. `QueueView.takenIn` has the jobs that were taken.
-   * With `mayBlock`, taking stops at a job that needs a longer lease.
+   * Ignores the report of an attempt that no longer holds its job. `QueueView.takenIn` returns the jobs that were taken.
+   * `mayBlock` means that the worker's handlers can block its lease renewals; taking then stops at a job that needs a longer
+   * lease.
    */
   'queue.exchange': operationInNamespace(
     {
@@ -68,7 +75,7 @@ export const workOps = {
         if (job?.hold?.lease === lease && job.hold.turn === each.turn) endAttempt(draft, job, each, namespace, counts)
       }
       tidyAfter(draft, key, ends.length, namespace, counts)
-      // A repetition may come after the store has forgotten the request's id.
+      // Do not take jobs twice in one turn. A retry may arrive after the store has forgotten the request's id.
       if (queues.takenIn(lease, turn).length > 0) return
       takeJobs(draft, key, take, { lease, node: held.node, turn }, mayBlock ? held.ttlMs : Number.POSITIVE_INFINITY)
     },
@@ -77,7 +84,10 @@ export const workOps = {
       return ends.some(({ stack }) => stack !== undefined) ? { what: 'stack', level: jobControlLevel } : undefined
     },
   ),
-  /** Ends attempts whose worker has lost its lease. The lease may not have ended here yet. After a refused commit, the job runs again. */
+  /**
+   * Ends attempts whose worker has lost its lease, although the store may still have that lease. If the handler's key-value
+   * changes are rejected, the job runs again.
+   */
   'queue.endLate': operationInNamespace(
     { level: jobControlLevel, isAnonymous: true, fields: { queue: string, ends: array(end) } },
     (draft, { queue, ends, namespace }) => {
@@ -112,7 +122,7 @@ function takeJobs(draft: StoreDraft, key: string, take: number, hold: JobHold, l
     if (job === undefined || (job.tries.leaseMsMin ?? 0) > leaseMs) break
     bytes += job.data.length
     writeJob(draft, withJobState(job, 'active', draft.atMs, withNextAttempt(job.tries), hold))
-    // The group moves on, so a late success would commit out of order.
+    // The group's next job is starting, so stop accepting a late success of its lost job, which would commit out of order.
     const lost = job.group === '' ? undefined : queues.index(key).lostIn(job.group)
     if (lost !== undefined) writeJob(draft, withJobState(lost, lost.state, lost.atMs, withoutLostTurn(lost.tries)))
   }
@@ -133,7 +143,10 @@ function endAttempt(draft: StoreDraft, job: JobRecord, end: End, namespace: stri
   }
 }
 
-/** The outage may have caused a failure, so its error is kept, but only a final one ends the job. */
+/**
+ * Applies a late report from a worker that lost its lease. The outage itself may have caused a failure, so the error is recorded,
+ * but only a `final` one ends the job.
+ */
 function endLostAttempt(
   draft: StoreDraft,
   job: JobRecord,
@@ -149,7 +162,7 @@ function endLostAttempt(
   else writeJob(draft, withJobState(job, job.state, job.atMs, tries))
 }
 
-/** Returns why the commit was refused. */
+/** Completes the job together with its key-value changes. If those are rejected, changes nothing and returns the reason. */
 function tryToComplete(
   draft: StoreDraft,
   job: JobRecord,
@@ -178,10 +191,10 @@ function triesWithError(
   { error = '', stack }: Pick<End, 'error' | 'stack'>,
 ): JobAttempts {
   const { tables } = draft
-  // An attempt must be able to end in a full store, so errors give way there.
+  // An attempt must be able to end even when the store is full, so keep only the latest error, truncated.
   if (!hasQueueCapacity(tables, namespace, nothing))
     return { ...job.tries, errors: withError(draft, job, reason, error.slice(0, 60).toWellFormed()).errors.slice(-1) }
-  // Dead jobs never give way, so stacks are added only while half of the space is free, or can be freed.
+  // Dead jobs are never evicted for space, so stack traces are added only while half of the space is free, or can be freed.
   const [used, spent] = [tables.queues.use.bytes.of(namespace), tables.queues.spent.bytes.of(namespace)]
   return withError(
     draft,

@@ -1,4 +1,7 @@
-/** Applies logins to registries. Passwords stay sealed. Pure. */
+/**
+ * The Raft log operations that store and remove credentials for image registries. Every manager applies them. A record's `id`
+ * combines the namespace and the registry, and its password stays encrypted (`sealed`). Pure.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, string } from '../../../../base/wire/decode.js'
@@ -7,7 +10,7 @@ import { operation } from '../../operation.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 
 export const registryOps = {
-  /** Replaces an earlier login to the registry. The leader sealed the password. */
+  /** Replaces any earlier credentials for the registry. The leader has encrypted the password. */
   'registry.login': operation(
     { level: 3, fields: { id: string, username: string, sealed: bytes } },
     (draft, { id, username, sealed }) => {

@@ -1,4 +1,7 @@
-/** The logins to registries, by namespace, host and port. */
+/**
+ * Defines the store's table of image registry credentials, keyed by namespace, host and port. The password is stored encrypted
+ * (`sealed`); a backup decrypts it, and a restore encrypts it again.
+ */
 
 import { bytes, number, string } from '../../../../base/wire/decode.js'
 import { loginIdOf, type RegistryLogin } from '../../../../model/data/image.js'

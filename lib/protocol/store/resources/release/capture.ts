@@ -1,4 +1,7 @@
-/** Copies the state of a stack into its release, and drops the specs that no release holds any more. Pure. */
+/**
+ * Copies a stack's current services into its release, which is the stored record of one deploy and the target of a rollback. A
+ * stack's releases share equal specs by digest, and a spec is deleted when no release refers to it. Runs on every manager. Pure.
+ */
 
 import { createHash } from 'node:crypto'
 import { encode } from '../../../../base/wire/codec.js'
@@ -45,7 +48,10 @@ export function measureSpec(spec: ServiceSpec): Pick<ReleasedService, 'digest' |
   return { digest: createHash('sha256').update(encoded).digest('base64url').slice(0, 22), sizeBytes: encoded.length }
 }
 
-/** An update may have failed and been rolled back while the deploy still wrote other services. */
+/**
+ * The spec that the deploy tried to apply. It is the service's previous spec if the update failed and was rolled back while the
+ * deploy was still writing other services.
+ */
 function attemptedIn({ startedAtMs }: Release, service: Service): Pick<Service, 'spec' | 'specVersion'> {
   const { rollout, previous } = service
   const isUndone = rollout?.rollback?.failure !== undefined && rollout.startedAtMs > startedAtMs

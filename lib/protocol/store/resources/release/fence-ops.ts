@@ -1,4 +1,11 @@
-/** Rejects the writes of a deploy that a later deploy has overtaken. Pure. */
+/**
+ * Orders concurrent deploys of one stack, so that an earlier deploy cannot overwrite a later one. Every manager applies these
+ * operations. Pure.
+ *
+ * A deploy's `place` is the Raft log index at which it began, and acts as a fencing token. The stack's "fence" records the
+ * highest place that has written or succeeded. A deploy with a lower place is "overtaken", and its writes are rejected. The
+ * fence's `room` is node capacity that is reserved for the successors of stopped services.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, natural, optional, string } from '../../../../base/wire/decode.js'
@@ -21,9 +28,9 @@ const ofDeploy = { ...ofWrite, place: natural }
 const bareFencesRetained = 200
 
 export const fenceOps = {
-  /** The command's version is the deploy's place. Nothing is stored, so a deploy that dies holds nobody up. */
+  /** Gives a deploy its place, which is this command's log index. Nothing is stored, so a deploy that crashes blocks no other. */
   'deploy.enter': operation({ level: 6, fields: {} }, () => undefined),
-  /** Makes a stack known to `stack rm` during its first build. It overtakes nobody. */
+  /** Makes a stack known to `stack rm` during its first build. It overtakes no other deploy. */
   'deploy.announce': operation(
     { level: 7, fields: { stack: string, namespace: optional(string), place: natural } },
     (draft, op) => {
@@ -59,13 +66,16 @@ export const fenceOps = {
     if (error !== undefined) throw error
     if (fence !== undefined) writeFence(draft, { ...fence, version: draft.version })
   }),
-  /** Follows the removal of one service. `docker stack rm` shows only in that the stack's last service goes. */
+  /** Follows the removal of one service. `docker stack rm` can only be recognised by the removal of the stack's last service. */
   'stack.shrunk': operation({ level: 6, fields: ofWrite }, (draft, op) => {
     if (servicesOfStack(draft.tables, op).length === 0) overtakeAll(draft, { ...op, kind: 'removal' })
   }),
 }
 
-/** A removal, and a deploy by Docker's client or one of 0.5.0, have no place. They overtake every deploy that has begun. */
+/**
+ * Overtakes every deploy that has begun. Used for writes that have no place: a removal, and a deploy by Docker's client or by a
+ * skein 0.5.0 client.
+ */
 export function overtakeAll(draft: StoreDraft, write: StackIdentity & Pick<StackFence, 'by' | 'kind' | 'remembers'>): void {
   const { tables, version } = draft
   if (levelOf(tables.cluster) < fencesLevel) return

@@ -1,4 +1,8 @@
-/** Records the capacity of a service that a deploy stops for its successor. `scheduler/handover` keeps that capacity free. Pure. */
+/**
+ * Records the CPU, memory and generic resources of a service that a deploy stops so that a successor can replace it, as in a
+ * rename. `scheduler/handover` keeps that capacity free for the successor. It is stored as `room` in the stack's fence, the
+ * record of its latest deploy. Pure.
+ */
 
 import { amountOf, ofKind } from '../../../../model/nodes/generic.js'
 import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
@@ -9,10 +13,16 @@ import { quotaOf } from '../namespace/quotas.js'
 import { sharesOf } from '../task/task-counts.js'
 import type { StackIdentity } from './rows.js'
 
-/** Counts from the deploy's last write. A longer time wastes the capacity of a dead deploy; a shorter one may end before a slow stop. */
+/**
+ * How long the capacity stays reserved after the deploy's last write. A longer time wastes capacity after a deploy crashes; a
+ * shorter one may expire before a slow service has stopped.
+ */
 const retentionMs = 5 * 60_000
 
-/** The stack's capacity after a write of a deploy. */
+/**
+ * The stack's reserved capacity after a write of a deploy. `place` identifies the deploy, and `handover` names the stopped
+ * service and its successors.
+ */
 export function handoverCapacityAfter(
   { tables, atMs }: StoreDraft,
   write: StackIdentity & { readonly place: number; readonly handover?: readonly string[] },
@@ -63,7 +73,7 @@ function isWithinBounds(view: StoreView, namespace: string | undefined, { servic
   return uses.every(([quota, used]) => used <= (quotaOf(view, namespace, quota) ?? used))
 }
 
-/** Shares have no fixed order, and all replicas must store the same bytes. */
+/** Sorts the keys, because the task counts come in no fixed order and all managers must store the same bytes. */
 function sorted<Value>(map: ReadonlyMap<string, Value>): Readonly<Record<string, Value>> {
   return Object.fromEntries([...map].sort(([a], [b]) => (a < b ? -1 : 1)))
 }

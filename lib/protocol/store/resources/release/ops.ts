@@ -1,4 +1,10 @@
-/** The operations on the releases of stacks. Pure. */
+/**
+ * The Raft log operations on a stack's history. A release is the stored record of one deploy, and a verdict is its outcome with
+ * the reason. Every manager applies these operations. Pure.
+ *
+ * A deploy's `place` is the log index at which it began. Once a later deploy has written, an earlier one is "overtaken" and may
+ * not write again.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import {
@@ -66,12 +72,15 @@ export const releaseOps = {
         scaled: array(string),
         rollbackTo: optional(natural),
         request: optional(string),
-        /** See `Release.selection`. `isSound`: the other services exist, and have succeeded. */
+        /**
+         * Set if only the services in `selection` are deployed. `isSound` means that the other services exist, and have
+         * succeeded.
+         */
         partial: optional(object({ selection: array(string), isSound: boolean })),
         /** The leader's verdict on what the new release replaces. */
         replaced: verdict,
         overlap: optional(object({ before: record(number), leaving: array(object({ id: string, keeps: record(number) })) })),
-        /** About what the release will add to the history once its services are written. */
+        /** An estimate of what the release will add to the history once its services are written. */
         comingBytes: optional(natural),
       },
     },
@@ -112,7 +121,10 @@ export const releaseOps = {
       needOfVerdict(op.replaced) ??
       (op.request === undefined ? needOfPlace(op) : { what: 'the request id of a rollback', level: submissionLevel }),
   ),
-  /** The deploy's own report. An overtaken deploy may still say how it ended, but may not write again. No quota refuses it. */
+  /**
+   * Records the stage and outcome that a deploy reports. An overtaken deploy may still report its outcome, but may not write
+   * again. Quotas never reject a report.
+   */
   'release.report': operation(
     {
       level: 5,
@@ -150,7 +162,10 @@ export const releaseOps = {
     },
     ({ by }) => (by === undefined ? undefined : { what: 'release.forget', level: fencesLevel }),
   ),
-  /** Begins a removal that remembers the services. The newest release gets its verdict, and the specs that it holds back are discarded. */
+  /**
+   * Begins a stack removal that retains the services' specs. The newest release gets its verdict, and the specs that it has not
+   * yet applied are discarded.
+   */
   'release.down': operation(
     {
       level: retainedServicesLevel,
@@ -182,7 +197,10 @@ export function forgetReleasesIn(draft: StoreDraft, namespace: string): void {
   forgetRetainedServices(draft, [...draft.tables.retainedServicesIn(namespace)])
 }
 
-/** A deploy that opened a release and wrote nothing has overtaken nobody. The release that it closed becomes the newest again. */
+/**
+ * Lets an earlier deploy continue if a later one opened a release but wrote nothing, and so did not overtake it. The earlier
+ * deploy's release becomes the newest again.
+ */
 function resume(draft: StoreDraft, deploy: StackIdentity & { readonly place: number }, id: string): void {
   rejectOvertaken(draft.tables, deploy)
   const was = draft.tables.releasesOf(deploy)
@@ -197,14 +215,20 @@ function resume(draft: StoreDraft, deploy: StackIdentity & { readonly place: num
   ])
 }
 
-/** A running release, the newest, what it restores, and what a rollback would restore. */
+/**
+ * True for the releases that are never evicted: one that is still running, the newest, the one that the newest restores, and the
+ * one that a rollback would restore.
+ */
 function isIndispensable(release: Release, all: readonly Release[]): boolean {
   const newest = all.at(-1)
   if (nextStep(release.run)) return true
   return release === newest || release.number === newest?.rollbackTo || release === lastRestorable(all.slice(0, -1))
 }
 
-/** At its quota a namespace loses its oldest releases. Returns the use before, and the growth with `comingBytes`. */
+/**
+ * Writes a stack's releases, then evicts the namespace's oldest releases while it is over its quota. Returns the bytes used
+ * before, and the growth including `comingBytes`.
+ */
 export function writeWithEviction(
   draft: StoreDraft,
   of: Pick<Release, 'namespace' | 'stack'>,
@@ -231,7 +255,7 @@ export function writeWithEviction(
   return { used, more: releaseBytesIn(tables, namespace) + comingBytes - used }
 }
 
-/** Drops what only the newest release needs: its overlap, and specs that were staged but never submitted. */
+/** Drops what only the newest release needs: its quota credit (`overlap`), and specs that were staged but never submitted. */
 function asReplaced({ overlap: _, staged, ...release }: Release): Release {
   return { ...release, ...(staged && release.run && { staged }) }
 }

@@ -1,4 +1,7 @@
-/** What the histories of stacks hold. Pure. */
+/**
+ * Read-only queries on the managers' store about releases. A release is the stored record of one deploy of a stack, with the
+ * specs that a rollback would restore. Pure.
+ */
 
 import { encode } from '../../../../base/wire/codec.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
@@ -27,17 +30,17 @@ export function* releasedSpecs(
   }
 }
 
-/** The newest release, if the leader still has steps of it to carry out. */
+/** The newest release, if the leader still has steps of it to execute and no later deploy or removal has superseded it. */
 export function unfinishedRelease(view: StoreView, of: StackIdentity): Release | undefined {
   const newest = view.releasesOf(of).at(-1)
   const isOvertaken = (view.stackFence(of)?.place ?? 0) > (newest?.run?.place ?? 0)
   return nextStep(newest?.run) && !newest?.run?.isCancelled && !isOvertaken ? newest : undefined
 }
 
-/** About what one name with its id or digest takes in a record. */
+/** The approximate size of one name with its id or digest in a record. */
 export const entryBytes = 128
 
-/** The use of the quota. A spec that several releases hold counts once. */
+/** The namespace's usage of its `releaseBytes` quota. A spec that several releases share counts once. */
 export function releaseBytesIn(view: StoreView, namespace: string): number {
   const specs = new Map<string, number>()
   let entries = 0
@@ -53,7 +56,7 @@ export function releaseBytesIn(view: StoreView, namespace: string): number {
   return [...specs.values(), ...retained].reduce((sum, each) => sum + each, entries * entryBytes)
 }
 
-/** A service as the planner of releases needs it. */
+/** The current state of a service, in the form that the release planner takes. */
 export function foundIn(view: StoreView, name: string, namespace: string | undefined): FoundService | undefined {
   const service = view.serviceByName(name, namespace)
   if (service === undefined) return undefined

@@ -1,4 +1,7 @@
-/** The releases of stacks, and the specs that they hold. */
+/**
+ * Defines the store's tables for stack history. A release is the record of one deploy, and refers to its service specs by digest.
+ * A stack's fence records its latest deploy, so that the writes of earlier deploys can be rejected.
+ */
 
 import { number, type Reader, string } from '../../../../base/wire/decode.js'
 import { withBuilderByName } from '../../../../model/nodes/restored-node.js'
@@ -11,7 +14,7 @@ import { count, fields, list, openFields, plain, text, texts } from '../../forms
 import { defineResource, kindOfRow } from '../../resource.js'
 import { userSpec } from '../service/forms.js'
 
-/** One of a few fixed strings, which apply has checked. */
+/** One of a few fixed strings. It was validated when the command was applied. */
 const choice = <Choice extends string>() => plain(string as Reader<Choice>)
 
 const releaseForm = openFields<Release>({
@@ -48,7 +51,7 @@ export function releasedSpecKey(of: StackIdentity, digest: string): string {
 
 export const releases = defineResource({
   kinds: {
-    /** A restored cluster continues no release, because it has lost the fences that order them. */
+    /** A restore drops the leader's progress (`run`), so no deploy resumes. The fences that order deploys are not in the backup. */
     release: kindOfRow({
       code: 29,
       key: string,

@@ -1,4 +1,8 @@
-/** The operations of a release that the leader executes. Pure. */
+/**
+ * The Raft log operations that record a stack deploy (a release) while the leader executes it. The specs are staged first. Then
+ * the plan is submitted as the release's `run`, and each step's result is stored, so that a new leader can continue. Every
+ * manager applies them. Pure.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, array, natural, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
@@ -53,7 +57,7 @@ export const releaseRunOps = {
         ...release.run,
         results: [...release.run.results, { ...service, ...(error && { error }), ...(warning && { warning }) }],
       }
-      // A later release may inherit a takeover.
+      // After the last step, keep only the specs that undo a takeover, because a later release may inherit it.
       const isRetained = (digest: string) => nextStep(run) !== undefined || run.takeovers.some(({ undo }) => undo === digest)
       replaceRelease(draft, { ...release, run, staged: release.staged?.filter(({ digest }) => isRetained(digest)) ?? [] })
     },
@@ -105,7 +109,7 @@ function atStep(draft: StoreDraft, ref: Ref, at: number): Release & { readonly r
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'step', reason: 'changed' })
 }
 
-/** A write that was on its way during the stop must not start the service again. The leader then fails the release. */
+/** A write that was in flight when a service was stopped must not start it again. The leader then fails the release. */
 function rejectAfterStop({ stoppedService, failure }: ReleaseRun): void {
   if (stoppedService === undefined || failure !== undefined) return
   const message = `the deploy was cancelled, because ${stoppedService} was stopped`

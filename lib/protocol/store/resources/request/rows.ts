@@ -1,4 +1,8 @@
-/** The outcomes of recent commands, so that a retry is not applied twice. */
+/**
+ * Defines the store's ring buffer of recent command outcomes, so that a retried request returns its first outcome and is not
+ * applied twice. A fingerprint identifies a request's method and target, which detects an id that is reused for another call. A
+ * row with `isRun` covers a batch of key-value puts with consecutive ids.
+ */
 
 import { anything, array, boolean, integer, natural, string } from '../../../../base/wire/decode.js'
 import { type NumberedId, numberedId } from '../../../../model/apps/put-run.js'

@@ -1,4 +1,7 @@
-/** Finds a put among the rows that stand for a run. */
+/**
+ * Finds the outcome of a retried key-value put that was applied as part of a batch (a "run"). The puts of a run have request ids
+ * with one prefix and consecutive numbers, and share one row in the store's table of recent requests.
+ */
 
 import { type NumberedId, readNumberedId } from '../../../../model/apps/put-run.js'
 import type { CommandOutcome } from '../../../../model/command.js'
@@ -7,7 +10,7 @@ import type { CommandOutcome } from '../../../../model/command.js'
 export interface AppliedRequest {
   readonly id: string
   readonly outcome: CommandOutcome
-  /** See `CommandHead.fingerprints`. */
+  /** Identify the request's method and target. See `CommandHead.fingerprints`. */
   readonly fingerprints?: readonly number[] | undefined
   /** The row stands for a run of puts with consecutive ids and versions, one for each fingerprint. */
   readonly isRun?: boolean | undefined
@@ -29,6 +32,7 @@ export class PutRunIndex {
     if (first !== undefined && rows?.delete(first.number) && rows.size === 0) this.#rows.delete(first.prefix)
   }
 
+  /** True if a stored run contains any of the `count` consecutive ids that start at this one. */
   overlap({ prefix, number }: NumberedId, count: number): boolean {
     for (const [first, { fingerprints = [] }] of this.#rows.get(prefix) ?? [])
       if (first < number + count && number < first + fingerprints.length) return true

@@ -1,4 +1,7 @@
-/** Remembers the removed services of a stack, and the images that were pulled or built for its next deploy. Pure. */
+/**
+ * Retains data about a stack's services between deploys: the spec of a service that was removed with its stack (`removed`), and
+ * the image that was pulled or built for its next deploy (`prepared`). Every manager applies these changes. Pure.
+ */
 
 import { encode } from '../../../../base/wire/codec.js'
 import { anything, array, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
@@ -22,7 +25,7 @@ import { retainedServiceKey } from './rows.js'
 
 type Ref = Pick<RetainedService, 'stack' | 'namespace' | 'name'>
 
-/** The API handler has checked it. */
+/** A resolved image. The API handler has already validated it. */
 const pin = record(anything) as Reader<unknown> as Reader<ImagePin>
 
 export const retainedServiceOps = {
@@ -47,7 +50,10 @@ export const retainedServiceOps = {
   ),
 }
 
-/** Called when a service is removed. Keeps its spec if the same command has passed the fence of a removal that remembers. */
+/**
+ * Called when a service is removed. Retains its spec only if this command is part of a stack removal that asked for that. The
+ * stack's fence, which records its latest deploy or removal, then has `remembers` and this command's version.
+ */
 export function keepRemoved(draft: StoreDraft, service: Service): void {
   const ref = refOf(service)
   const fence = draft.tables.stackFence(ref)

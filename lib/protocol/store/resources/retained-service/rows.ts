@@ -1,4 +1,7 @@
-/** What stacks remember of their services between deploys. */
+/**
+ * Defines the store's table of data that a stack retains about a service between deploys: its spec after the stack was removed,
+ * and the image that was pulled or built for its next deploy.
+ */
 
 import { string } from '../../../../base/wire/decode.js'
 import { withBuilderByName } from '../../../../model/nodes/restored-node.js'

@@ -1,4 +1,10 @@
-/** The operations on routed networks, and what other operations do to their blocks and addresses. Pure. */
+/**
+ * Allocates the addresses of routed networks, in which containers on different nodes reach each other through WireGuard. Every
+ * manager applies these changes. Pure.
+ *
+ * A network's subnet is divided into blocks, each owned by one node. When a block is withdrawn, nodes may still have routes to it
+ * until they report a `confirmed` store version at or after the withdrawal.
+ */
 
 import { assert } from '../../../../base/assert.js'
 import { SkeinError } from '../../../../base/errors.js'
@@ -22,7 +28,7 @@ import { blockKey, leaseKey, routedReport } from './rows.js'
 import { brokenTunnelsOf } from './tunnels.js'
 
 export const routedOps = {
-  /** Existing networks keep their subnets. */
+  /** Sets the range from which new networks get their subnets. Existing networks keep theirs. */
   'routed.pool': operation({ level: routedLevel, fields: { routedPool: string } }, (draft, { routedPool }) => {
     const { cluster } = draft.tables
     if (cluster !== undefined)
@@ -96,7 +102,10 @@ export function withdrawNode(draft: StoreDraft, node: string): void {
   )
 }
 
-/** The surviving manager may lack the last allocations. See `AddressSpace.isFrozen`. */
+/**
+ * Called when the cluster is recovered from one manager, which may lack the last allocations. The blocks stay frozen until every
+ * node has confirmed this version. See `AddressSpace.isFrozen`.
+ */
 export function freezeBlocks(draft: StoreDraft): void {
   for (const record of draft.tables.routedNodes()) writeNode(draft, { ...record, recoveredAt: draft.version })
 }
@@ -158,7 +167,10 @@ function forgetAddresses(draft: StoreDraft, { network, subnet, node, index }: Ad
       draft.write({ kind: 'routedAddress', key: leaseKey(lease), record: undefined })
 }
 
-/** Frees the subnet of a removed network once its nodes have confirmed. The last network takes the nodes' reports with it. */
+/**
+ * Frees the subnet of a removed network once its nodes have confirmed. After the last routed network, the nodes' reports are
+ * deleted too.
+ */
 function forgetRemovedNetworks(draft: StoreDraft): void {
   const { tables } = draft
   for (const network of new Set(tables.routedBlocks().map((block) => block.network))) {

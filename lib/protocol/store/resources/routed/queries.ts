@@ -1,4 +1,9 @@
-/** Which tasks need routed addresses, and which nodes can provide them. Pure. */
+/**
+ * Queries on the managers' store: which tasks need an address on a routed network, and which nodes can provide one. Pure.
+ *
+ * A routed network spans nodes through WireGuard, and each node owns blocks of its subnet. A node may still have routes to a
+ * withdrawn block until it reports a `confirmed` store version at or after the withdrawal.
+ */
 
 import { firstReleaseOf } from '../../../../base/version.js'
 import { nodeLevelOf } from '../../../../model/level.js'
@@ -24,7 +29,7 @@ export function routedNetworksOf(view: StoreView, task: Template | undefined): r
   return task.networks.flatMap(({ id }) => view.routedNetwork(id) ?? [])
 }
 
-/** True if the node's peer follows a plan of routes and reports on it. */
+/** True if the node can apply a routing plan and report on it, which needs a recent skein version and a container engine. */
 export function takesRoutedPlan(node: Node): boolean {
   return nodeLevelOf(node) >= routedLevel && engineDriverOf(node) !== undefined
 }

@@ -1,6 +1,7 @@
 /**
- * The blocks, addresses and node reports of routed networks. A backup drops them all, because a restored cluster has new nodes with
- * new keys. The networks keep their subnets.
+ * Defines the store's tables for routed networks, which span nodes through WireGuard: each node's status report, the blocks of a
+ * subnet that nodes own, and the addresses of tasks. A backup drops them all, because a restored cluster has new nodes with new
+ * keys. The networks keep their subnets.
  */
 
 import { array, natural, object, string } from '../../../../base/wire/decode.js'

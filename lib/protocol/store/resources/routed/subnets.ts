@@ -1,4 +1,7 @@
-/** The subnets that the cluster's own networks occupy. Pure. */
+/**
+ * Lists the subnets that the cluster's networks occupy, so that a new routed network (one that spans nodes through WireGuard)
+ * does not overlap them. A removed network occupies its subnet until its nodes confirm that they have dropped its routes. Pure.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import type { UsedRange } from '../../../../model/routed/network.js'

@@ -1,4 +1,8 @@
-/** Finds the pairs of nodes that share a routed network and cannot reach each other. Pure. */
+/**
+ * Finds broken WireGuard tunnels from the nodes' reports in the managers' store. A routed network connects containers on
+ * different nodes through such tunnels. A report lists the nodes that are `unreachable`, and has an `obstacle` if WireGuard
+ * cannot be set up on the node itself. Pure.
+ */
 
 import type { Node } from '../../../../model/nodes/node.js'
 import { isActive, isInUse } from '../../../../model/routed/allocate.js'
@@ -15,7 +19,8 @@ export interface BrokenTunnel {
 }
 
 /**
- * The broken tunnels between ready nodes that run tasks on the network. A node that is down is reported as that.
+ * The broken tunnels between ready nodes that run tasks on the network. A node that is down is left out, because it is already
+ * reported as down.
  * @param ended A node that counts as running a task, because its task has just ended.
  */
 export function brokenTunnelsOf(view: StoreView, network: string, ended?: string): readonly BrokenTunnel[] {

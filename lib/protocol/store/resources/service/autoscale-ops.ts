@@ -1,4 +1,4 @@
-/** The operations by which the leader scales a service. Pure. */
+/** The Raft log operations that record the leader's autoscaling decisions. Every manager applies them. Pure. */
 
 import { array, natural, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import { keyIn } from '../../../../model/apps/lease.js'
@@ -10,7 +10,10 @@ import { withReplicas } from './autoscale.js'
 import { specKey } from './keys.js'
 
 export const autoscaleOps = {
-  /** Sets the count and the obstacle. Skips a decision whose spec or count has changed since it was made. */
+  /**
+   * Sets the replica count, and the `obstacle` that keeps the service from following its load. Skips a decision whose spec or
+   * count has changed since it was made.
+   */
   'service.autoscaled': operation(
     {
       level: 5,
@@ -28,7 +31,7 @@ export const autoscaleOps = {
       const was = tables.service(id)
       const present = was && tables.spec(id, was.specVersion)
       if (was?.version !== version || was.autoscaled?.replicas !== from || present === undefined || was.stopped) return
-      // A job may have arrived since the decision.
+      // Do not scale to zero if a queue job has arrived since the decision.
       const queue = was.spec.autoscale?.queue
       if (to === 0 && from > 0 && queue !== undefined && backlogOf(tables.queues, keyIn(was.namespace, queue.name)) > 0) return
       const { obstacle: _outdated, ...count } =
@@ -39,6 +42,10 @@ export const autoscaleOps = {
       if (from !== to) draft.write({ kind: 'spec', key: specKey(id, was.specVersion), record: resolved })
     },
   ),
+  /**
+   * Records the order in which the service's slots are filled, and where each last ran. The list exists while a slot is parked:
+   * scaled away, with its data kept on its node.
+   */
   'service.parked': operation(
     { level: 6, fields: { id: string, slots: array(object({ slot: natural, nodeName: string, specVersion: natural })) } },
     (draft, { id, slots }) => {

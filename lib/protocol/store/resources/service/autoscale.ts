@@ -1,6 +1,6 @@
 /**
- * The count of a service with `autoscale`. It is stored beside the user's spec, which keeps its version. So a change of the count
- * starts no rollout, and conflicts with no update. Pure.
+ * Computes the replica count of a service with `autoscale` when its spec is written. The count is stored separately from the
+ * user's spec, so changing it starts no rollout and conflicts with no update. Pure.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { type AutoscaleRecord, leastAwake } from '../../../../model/spec/autoscale.js'
@@ -12,8 +12,8 @@ export function withReplicas(resolved: ResolvedServiceSpec, replicas: number | u
 }
 
 /**
- * The count after a write of the spec: the present count, within the new bounds. Undefined without `autoscale`.
- * @param isNewVersion A new version wakes a sleeping service, because only a running task can prove it.
+ * The count after a write of the spec: the current count, clamped to the new bounds. Undefined without `autoscale`.
+ * @param isNewVersion A new version wakes a service that is scaled to zero, because only a running task can show that it works.
  */
 export function countAfterWrite(
   view: StoreView,
@@ -42,7 +42,10 @@ export function withCount({ autoscaled: _outdated, ...record }: Service, autosca
   return { ...record, ...(autoscaled && { autoscaled }) }
 }
 
-/** A spec that ends `autoscale` and names no count keeps the present count. The default of one replica could be an outage. */
+/**
+ * A spec that turns `autoscale` off and specifies no count keeps the current count. The default of one replica could cause an
+ * outage.
+ */
 export function keepingCount({ autoscaled }: Service, spec: ServiceSpec): ServiceSpec {
   if (autoscaled === undefined || spec.autoscale !== undefined || spec.mode !== undefined) return spec
   return { ...spec, mode: { replicas: Math.max(autoscaled.replicas, leastAwake(spec)) } }

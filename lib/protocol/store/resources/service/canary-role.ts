@@ -19,7 +19,10 @@ export function canaryRoleOf(view: StoreView, service: Service, specVersion: num
   return isCurrent && !hasFailed ? 'current' : 'abandoned'
 }
 
-/** The canaries that still have tasks, which the next rollout must remember. It covers those from `fromVersion` on by itself. */
+/**
+ * The canary versions that still have tasks, which the next rollout must remember. Versions from `fromVersion` on are left out,
+ * because that rollout's own canary record covers them.
+ */
 export function formerCanariesOf(view: StoreView, was: Service, fromVersion = Number.POSITIVE_INFINITY): readonly number[] {
   return [...view.taskCounts(was.id).cohorts.keys()]
     .filter((specVersion) => specVersion < fromVersion && canaryRoleOf(view, was, specVersion) !== undefined)

@@ -1,4 +1,7 @@
-/** From level 2 on, the leader resolves service specs before it writes them to the log. Pure. */
+/**
+ * Runs on the leader before a command is proposed. From feature level 2, it validates the spec of each `service.create` and
+ * `service.update`, fills in the defaults, and logs the result as a `service.write` instead. Pure.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { levelOf } from '../../../../model/level.js'
@@ -15,7 +18,8 @@ import { cannotRenameError, changedSince, resolveIn } from './ops.js'
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
 /**
- * Releases may validate a spec differently or use different defaults. The leader therefore decides once for all replicas.
+ * Different skein versions may validate a spec differently or use different defaults. The leader therefore decides once for all
+ * managers.
  * @throws {SkeinError} why an operation is refused
  */
 export function resolveServiceOps(view: StoreView, ops: readonly Op[]): readonly Op[] {
@@ -72,7 +76,10 @@ function withoutEnv(resolved: ResolvedServiceSpec): ResolvedServiceSpec {
   return { ...resolved, task: { ...resolved.task, env: {} } }
 }
 
-/** Resolves the stored spec, without variables, by this release's rules. A changed default then does not count as an update. */
+/**
+ * Resolves the stored spec, without environment variables, by this skein version's rules. A changed default then does not count
+ * as an update.
+ */
 function resolvedToday(view: StoreView, { id, spec, specVersion, namespace }: Service): ResolvedServiceSpec | undefined {
   try {
     return resolveIn(view, namespace, { ...spec, task: { ...spec.task, env: {} } }).resolved

@@ -1,4 +1,7 @@
-/** The earlier versions of a service that receive requests, or may do so again without another write. Pure. */
+/**
+ * Finds the earlier spec versions of a service whose tasks still receive requests, or may do so again without another write.
+ * Proxies keep enforcing the access rules of those versions' routes. Pure.
+ */
 
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { haveSameProgram } from '../../../../model/spec/spec-change.js'
@@ -13,7 +16,9 @@ export interface EarlierVersion {
   readonly taskVersions: readonly number[]
 }
 
-/** Newest first. Tasks that can run on under the current spec count as current, so a change of their routes applies at once. */
+/**
+ * Newest first. Tasks that can keep running under the current spec count as current, so a change of their routes applies at once.
+ */
 export function earlierVersions(view: StoreView, service: Service): readonly EarlierVersion[] {
   const { id, specVersion, kept = [] } = service
   const live = liveVersions(view, service)
@@ -33,7 +38,10 @@ export function earlierVersions(view: StoreView, service: Service): readonly Ear
   return [...found.values()].sort((a, b) => b.version - a.version)
 }
 
-/** Ascending. Until a rollout ends, the last good version can start again, even if none of its tasks is left. */
+/**
+ * The spec versions with tasks that should run, in ascending order. Until a rollout ends, this includes the last version that ran
+ * healthy, which can start again even if none of its tasks is left.
+ */
 export function liveVersions(view: StoreView, { id, rollout, kept }: Service): readonly number[] {
   const good = hasEnded(rollout) ? undefined : lastGood(kept)
   const versions = new Set(good && [good.specVersion])

@@ -1,4 +1,7 @@
-/** The events of a service, its rollouts and its runs. Pure. */
+/**
+ * Derives cluster events by comparing a service's record before and after a change: updates, scaling, rollouts, rebalances and
+ * job runs. Every manager derives the same events when it applies a command. Pure.
+ */
 
 import { declaredReplicas, type Service, type ServiceSpec } from '../../../../model/spec/service.js'
 import { tasksText } from '../../../../model/tasks/rebalance.js'
@@ -58,7 +61,7 @@ function describePlacement(was: Service, { spec: { name }, rebalance, shortage }
 
 function describeRuns(was: Service, { spec: { name }, runs = [], skipped }: Service, emit: EmitEvent): void {
   const time = (ms: number): string => new Date(ms).toISOString()
-  // Apply keeps the objects that it does not change.
+  // Comparing by identity is enough, because applying a command keeps the objects that it does not change.
   const changed = runs.filter((run) => !was.runs?.includes(run))
   for (const { state, why } of changed) if (state !== 'running') emit('job', state === 'timed-out' ? 'failed' : state, name, why)
   if (skipped !== undefined && skipped !== was.skipped) {

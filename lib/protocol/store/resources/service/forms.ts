@@ -1,4 +1,7 @@
-/** The stored forms of services and of their resolved specs. */
+/**
+ * The codecs ("forms") with which the store encodes service records and resolved specs. A resolved spec is the user's spec with
+ * every default filled in.
+ */
 
 import { badMessage, number, oneOf } from '../../../../base/wire/decode.js'
 import type { PayloadRef } from '../../../../model/data/payload.js'

@@ -1,4 +1,4 @@
-/** HTTP routes in the tables. Pure. */
+/** Looks up HTTP routes and their TLS certificates in the managers' store. Pure. */
 
 import type { Service } from '../../../../model/spec/service.js'
 import { acmeSecretName, type ResolvedRoute, secretsOfCertificate } from '../../../../model/traffic/http-route.js'
@@ -11,7 +11,10 @@ export type OwnedRoute = ResolvedRoute & { readonly service: Service }
 
 const ownedRoutes = cachedPerService((view, service) => routesOf(view, service).map((route) => ({ ...route, service })))
 
-/** The routes that services declare or still hold. During a handover, two services have the same route. */
+/**
+ * The routes that services declare, and those that they have dropped but serve until a successor takes over (`held`). During such
+ * a handover, two services have the same route.
+ */
 export function allRoutes(view: Services): readonly OwnedRoute[] {
   const routes: OwnedRoute[] = []
   for (const service of view.services()) routes.push(...ownedRoutes(view, service))
@@ -22,7 +25,11 @@ export function routesOf(view: Pick<StoreView, 'spec'>, { id, specVersion, serve
   return [...(view.spec(id, specVersion)?.routes ?? []), ...(served?.held?.flatMap(({ route }) => route ?? []) ?? [])]
 }
 
-/** The PEM text of a route's certificate and key. Undefined without `tls`, and while a secret is missing. ACME's secrets are the cluster's, and lie in `default`. */
+/**
+ * The PEM text of a route's certificate and key. Undefined without `tls`, and while a secret is missing. ACME certificates belong
+ * to the cluster, and are stored in the `default` namespace.
+ * @param open Decrypts the secret with this id.
+ */
 export function pemOf(
   view: Pick<StoreView, 'secretByName'>,
   route: Pick<ResolvedRoute, 'host' | 'tls'>,

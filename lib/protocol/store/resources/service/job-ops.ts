@@ -1,4 +1,7 @@
-/** Applies the leader's records of jobs. They leave a service's `version` alone, because the user's spec does not change. Pure. */
+/**
+ * The Raft log operations by which the leader records the runs of job services, pre-deploy tasks and satisfied dependencies. They
+ * leave a service's `version` alone, because the user's spec does not change. Every manager applies them. Pure.
+ */
 
 import { boolean, integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import type { Service } from '../../../../model/spec/service.js'
@@ -19,7 +22,10 @@ export const jobOps = {
     },
     ({ job }) => (job === undefined ? undefined : { what: 'the output of a pre-deploy task', level: 8 }),
   ),
-  /** Records that the task template has passed its dependencies. Without `specVersion`, it follows the write of the service. */
+  /**
+   * Records that the service's `dependsOn` was satisfied for its current task template. `specVersion` is omitted when this
+   * directly follows the write of the service.
+   */
   'service.passed': operation(
     { level: 8, fields: { id: string, specVersion: optional(natural) } },
     (draft, { id, specVersion }) => {
@@ -28,7 +34,10 @@ export const jobOps = {
         draft.write({ kind: 'service', key: id, record: { ...was, hasPassed: true } })
     },
   ),
-  /** Follows a stack rollback's write of a job, or of a service that may wait for one. */
+  /**
+   * Records that a stack rollback wrote the current version of a job, or of a service that may wait for one. With `isSkipped`,
+   * the job does not run for that version.
+   */
   'service.reverted': operation({ level: 7, fields: { id: string, isSkipped: boolean } }, (draft, { id, isSkipped }) => {
     const was = draft.tables.service(id)
     if (was !== undefined)
@@ -73,6 +82,7 @@ export const jobOps = {
       }
     },
   ),
+  /** Records scheduled times that passed without a run. */
   'job.skip': operation(
     { level: 5, fields: { id: string, specVersion: natural, times: object({ fromMs: number, toMs: number, why: string }) } },
     (draft, { id, specVersion, times }) => {

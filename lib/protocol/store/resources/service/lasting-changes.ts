@@ -1,11 +1,18 @@
-/** Records which settings of a service were changed apart from a version. It runs during apply, from level 6. Pure. */
+/**
+ * Records a service's "lasting" changes: settings, such as the replica count, that were changed independently of a new spec
+ * version. A rollback to an earlier version keeps them. Every manager runs this when it applies a service write, from feature
+ * level 6. Pure.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { changedSettings, haveSameTemplate, itemsOf, type SettingPath } from '../../../../model/spec/spec-settings.js'
 import type { LastingChange, RollbackCause } from '../../../../model/tasks/rollout.js'
 import type { StoreView } from '../../view.js'
 
-/** @param next The new record, with its kept versions. */
+/**
+ * Returns `next` with its list of lasting changes updated.
+ * @param next The new record, with the earlier versions that it keeps for rollbacks (`kept`).
+ */
 export function withLastingChanges(
   view: Pick<StoreView, 'spec'>,
   was: Service,

@@ -1,4 +1,7 @@
-/** Finds the services that are migrations, and the tasks that must not be interrupted for that reason. Pure. */
+/**
+ * Identifies migrations, whose tasks must not be interrupted. A migration is an unscheduled service that runs to completion, and
+ * whose completion another service or a stack deploy (a release) waits for. Pure.
+ */
 
 import { awaitsCompletion } from '../../../../model/spec/migration.js'
 import { preDeployLabels, preDeployNameOf } from '../../../../model/spec/one-off.js'
@@ -43,7 +46,10 @@ export function dependentsOf(view: StoreView, service: Service): readonly Servic
   return [...view.servicesIn(namespaceOf(service))].filter(({ spec }) => awaitsCompletion(spec, service.spec.name))
 }
 
-/** The services that wait for a stack's first migration may exist only as specs that a release holds back. */
+/**
+ * True if a deploy has a step that waits for this migration. The services that depend on a stack's first migration may not have
+ * been created yet.
+ */
 function isAwaitedByRelease(view: StoreView, { id, spec: { name, labels }, namespace, specVersion }: Service): boolean {
   const stack = labels?.[stackLabel]
   if (stack === undefined) return false

@@ -1,4 +1,10 @@
-/** The operations on services. Pure. */
+/**
+ * The Raft log operations that create, update, restart and remove services. Every manager applies them to its own tables, so they
+ * must be deterministic.
+ *
+ * A service's `version` is the log index of its last change, and detects conflicting updates. Its `specVersion` numbers the specs
+ * that tasks are made from. A `handover` lets a write declare routes and ports that another service of the stack still has.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../../base/errors.js'
@@ -266,14 +272,17 @@ function replaceSpec(
   forgetSpecsOf(draft, was)
 }
 
-/** Another task template, or other dependencies, must pass again. */
+/** Clears `hasPassed` if the task template or `dependsOn` has changed, so that the service waits for its dependencies again. */
 function withValidPass(view: StoreView, was: Service, { dependsOn }: ServiceSpec, resolved: ResolvedServiceSpec): Service {
   const { hasPassed, ...rest } = was
   const old = hasPassed && view.spec(was.id, was.specVersion)
   return old && haveSameProgram(old, resolved) && isDeepStrictEqual(dependsOn, was.spec.dependsOn) ? was : rest
 }
 
-/** A version that keeps the tasks of the last gets no report of its own about the image's VOLUME. */
+/**
+ * Carries `imageVolumesVersion` over to the new version. If that version keeps the existing tasks, no node reports the image's
+ * VOLUME again.
+ */
 function inheritedImageVolumes(was: Service, specVersion: number): Pick<Service, 'imageVolumesVersion'> {
   return was.imageVolumesVersion === was.specVersion ? { imageVolumesVersion: specVersion } : {}
 }

@@ -1,4 +1,8 @@
-/** The operations of rebalances and shortages. They keep the service's version, and skip a service that was removed. Pure. */
+/**
+ * The Raft log operations that record a service's rebalance, which moves running tasks to spread them evenly, and its shortage,
+ * which is the node capacity that its pending tasks lack. They keep the service's version, and skip a service that was removed.
+ * Every manager applies them. Pure.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
 import type { Service } from '../../../../model/spec/service.js'

@@ -1,4 +1,7 @@
-/** A version behind a route is good only once its port has accepted a connection. Pure. */
+/**
+ * Decides whether a service's version is still waiting for its port check. A version behind an HTTP route counts as good (known
+ * to work, and so a rollback target) only after the leader has connected to the route's target ports. Pure.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { levelOf } from '../../../../model/level.js'
@@ -13,7 +16,7 @@ export interface PortWait extends Partial<Pick<PortCheck, 'task' | 'why'>> {
   readonly hasFailed: boolean
 }
 
-/** Undefined if the current version needs no further evidence from its ports. */
+/** Undefined if the current version has passed its port check, or needs none. */
 export function portWaitOf(view: StoreView, service: Service): PortWait | undefined {
   const { rollout, portCheck } = service
   if (levelOf(view.cluster) < 6 || isProven(service)) return undefined
@@ -21,23 +24,27 @@ export function portWaitOf(view: StoreView, service: Service): PortWait | undefi
   if (portCheck === undefined || portCheck.specVersion < (rollout?.specVersion ?? 1)) return { hasFailed: false }
   const { state, task, why, atMs } = portCheck
   if (state === 'accepted') return undefined
-  // A resumed rollout gets its whole time again.
+  // Ignore a result from before the rollout's current phase, so that a resumed rollout gets its full timeout again.
   return atMs < (rollout?.phaseAtMs ?? 0) ? { hasFailed: false } : { hasFailed: state === 'failed', task, why }
 }
 
-/** The ports that must accept. */
+/** The task ports that must accept a connection. */
 export function routedPortsOf(view: StoreView, service: Service): readonly TaskPort[] {
   const { id, specVersion, rollout, kept } = service
   const ports = routedIn(view.spec(id, specVersion))
   if (!restoresGood(service)) return ports.length === 0 || keepsGoodTasks(view, service) ? [] : ports
-  // A rescue waits for nothing. The tasks of another good version serve on until this one listens again where it did.
+  // A rollback from a version that is not good skips the check. If the replaced version is good too, its tasks keep serving until
+  // the restored version listens on its former ports again.
   const to = rollout?.rollback?.to ?? 0
   const isAwaited = kept?.at(-1)?.verdict === 'good' && kept.some((each) => each.specVersion === to && each.isProbed)
   const before = isAwaited ? routedIn(view.spec(id, to)) : []
   return ports.filter((port) => before.some(({ name, target }) => name === port.name && target === port.target))
 }
 
-/** True if the version differs from the good one before it only in its restart policy or the like, so that the same tasks go on. */
+/**
+ * True if the version differs from the good one before it only in its restart policy or the like, so that the same tasks keep
+ * running.
+ */
 function keepsGoodTasks(view: StoreView, { id, specVersion, kept, restartedVersion = 0 }: Service): boolean {
   const last = kept?.at(-1)
   const [was, now] = [view.spec(id, last?.specVersion ?? 0), view.spec(id, specVersion)]
@@ -45,7 +52,7 @@ function keepsGoodTasks(view: StoreView, { id, specVersion, kept, restartedVersi
   return haveSameProgram(was, now) && isDeepStrictEqual([was.placement, routedIn(was)], [now.placement, routedIn(now)])
 }
 
-/** A job has none, because its exit code decides. */
+/** The task ports that the spec's routes lead to. Empty for a job, whose exit code decides whether it works. */
 export function routedIn(spec: ResolvedServiceSpec | undefined): readonly TaskPort[] {
   if (spec === undefined || spec.mode.job !== undefined) return []
   return routedIndexesOf(spec).flatMap((index) => spec.task.ports?.[index] ?? [])

@@ -1,4 +1,8 @@
-/** Gives each route and published port to one service. This runs during apply, so concurrent writes cannot take the same port. Pure. */
+/**
+ * Allocates published ports, and rejects a spec that declares another service's route or port (an "address"). Every manager runs
+ * this when it applies the write, so concurrent writes cannot take the same port. Two services of one stack may share an address
+ * while it passes from one to the other. Pure.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { levelOf } from '../../../../model/level.js'
@@ -82,7 +86,8 @@ function rejectTaken(
     }
     return rivals.filter((rival) => !mayShare(rival)).map((rival) => ({ address, rival }))
   })
-  // The rejection is stored, so all releases must name the same address: the first route in the tables, or the spec's first port.
+  // The rejection is stored, so all skein versions must name the same address: the first route in the tables, or the spec's first
+  // port.
   const routes = rejected.filter(({ address }) => address.claim === undefined)
   const first = routes.sort((a, b) => others.indexOf(a.rival) - others.indexOf(b.rival))[0] ?? rejected[0]
   if (first === undefined) return

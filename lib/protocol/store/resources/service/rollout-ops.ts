@@ -1,4 +1,10 @@
-/** The operations on rollouts, and the earlier versions that a service keeps. Pure. */
+/**
+ * The Raft log operations that record a service's rolling update, and the code that starts one when the spec changes. Every
+ * manager applies them. Pure.
+ *
+ * Replaced versions are kept for rollbacks, each with a verdict: `good` if it ran healthy, `failed`, or `unproven` if it was
+ * replaced too early to tell.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../../base/errors.js'
@@ -52,7 +58,7 @@ export const rolloutOps = {
     if (was?.specVersion === specVersion)
       draft.write({ kind: 'service', key: id, record: { ...was, unobserved: { specVersion, atMs: draft.atMs } } })
   }),
-  /** Records a probe of this version's routed ports. */
+  /** Records whether the ports behind this version's HTTP routes accepted a connection. */
   'service.probed': operation(
     { level: 6, fields: { id: string, specVersion: natural, state: oneOf(...portStates), task: string, why: string } },
     (draft, { id, specVersion, state, task, why }) => {
@@ -61,6 +67,7 @@ export const rolloutOps = {
       if (was?.specVersion === specVersion) draft.write({ kind: 'service', key: id, record: { ...was, portCheck } })
     },
   ),
+  /** Records the moved tasks that have recently accepted a connection. */
   'service.arrived': operation({ level: 6, fields: { id: string, tasks: array(natural) } }, (draft, { id, tasks }) => {
     const was = draft.tables.service(id)
     if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, arrived: tasks } })
@@ -195,7 +202,10 @@ function canaryAfter(was: Service, tried: number | undefined): CanaryRecord | un
   return fromVersion === undefined ? undefined : { stage: tried === undefined ? 'aborted' : 'starting', fromVersion }
 }
 
-/** Otherwise the canary would open again with the next `update.canary`, when its version may run in most slots. */
+/**
+ * Promotes an unfinished canary when `update.canary` is removed from the spec. Otherwise it would resume with the next
+ * `update.canary`, when its version may run in most slots.
+ */
 function promotedIfDropped(next: Service, was: Service): Service {
   const { rollout, spec } = next
   if (rollout?.canary === undefined || spec.update?.canary !== undefined || openCanaryOf(was) === undefined) return next

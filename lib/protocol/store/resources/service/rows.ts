@@ -1,4 +1,7 @@
-/** The records of services, and the resolved spec of each version that is still in use. */
+/**
+ * Defines the service and spec tables of the managers' replicated store, and how they are backed up. The spec table has the
+ * resolved spec, with all defaults filled in, of each version that is still in use.
+ */
 
 import { string } from '../../../../base/wire/decode.js'
 import { withBuilderByName } from '../../../../model/nodes/restored-node.js'
@@ -49,7 +52,10 @@ export const services = defineResource({
   },
 })
 
-/** A backup holds no tasks, so a one-off job or the last scheduled run would run again. */
+/**
+ * The service as a backup stores it. It leaves out one-off jobs and the last scheduled run, which would otherwise run again
+ * because a backup has no tasks.
+ */
 function saveService(
   { rebalance: _rebalance, shortage: _shortage, arrived: _arrived, hasPassed: _hasPassed, ...service }: Service,
   { needed }: BackupRuleContext,

@@ -1,4 +1,7 @@
-/** Which service serves a route or port, and which waits for it. Apply reads these answers, so other rules need a level. Pure. */
+/**
+ * Determines which service serves each address (an HTTP route or a port), and which waits to take it over. Managers use the
+ * results when they apply commands, so changing these rules needs a new feature level. Pure.
+ */
 
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
@@ -21,13 +24,19 @@ export interface ServiceAddress {
 
 export interface OwnedAddress extends ServiceAddress {
   readonly service: Service
+  /**
+   * - `serving`: the service declares the address and receives its traffic.
+   * - `held`: it no longer declares the address, but serves it until a successor takes over.
+   * - `waiting`: it declares the address, but another service still receives the traffic.
+   * - `yielded`: it declares the address, but a successor has taken it.
+   */
   readonly state: 'serving' | 'held' | 'waiting' | 'yielded'
 }
 
 export interface PendingSwitch {
   readonly address: string
   readonly owner: Service
-  /** The owner still declares the same address, so only a release decides when it moves. */
+  /** The owner still declares the same address, so only a stack deploy decides when it moves. */
   readonly isContested: boolean
 }
 
@@ -63,8 +72,8 @@ export function addressesBesides(view: Services, id: string): readonly OwnedAddr
 const cachedAddresses = cachedPerService(ownedAddresses)
 
 /**
- * The part of `addressesBesides` that can affect a write of this spec, in the same order: all ports, and the routes that match
- * a host which the service has before or after the write.
+ * The part of `addressesOfOtherServices` that can affect a write of this spec, in the same order: all ports, and the routes that
+ * match a host which the service has before or after the write.
  */
 export function relatedAddresses(
   view: Services & Pick<StoreView, 'service'>,

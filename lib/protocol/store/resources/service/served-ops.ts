@@ -1,4 +1,11 @@
-/** Keeps `Service.served` in step with every write, so that exactly one service serves each address. From level 7. Pure. */
+/**
+ * Updates `Service.served` with every service write, so that exactly one service serves each address (an HTTP route or a port)
+ * while it passes between services. Every manager applies this, from feature level 7. Pure.
+ *
+ * An address is `waiting` if the service declares it but another still serves it, `yielded` if a successor has taken it, and
+ * `held` if the service has dropped it but serves it until a successor takes over. An interim certificate is what a host uses
+ * until ACME has issued its new one.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { array, optional, string } from '../../../../base/wire/decode.js'
@@ -83,7 +90,10 @@ export function writingServed(draft: StoreDraft, change: ServiceWrite, write: ()
   settleServed(draft)
 }
 
-/** A service serves a declared address as soon as no other service does. Successors go before former owners. */
+/**
+ * Lets a service serve a declared address as soon as no other service does. Waiting successors take precedence over former
+ * owners.
+ */
 export function settleServed(draft: StoreDraft): void {
   const { tables } = draft
   for (const service of [...tables.services()]) {
@@ -127,7 +137,7 @@ function servedAfter(view: StoreView, { id, resolved, handover, isRollback }: Se
     others.filter(({ state }) => state === 'waiting'),
     others.filter(({ state }) => state === 'yielded'),
   ]
-  // A scale or a rollback says nothing about an address that is held already.
+  // Scaling or rolling back does not release an address that is already held.
   const keepsHeld = isRollback || (!handover && isDeepStrictEqual([old?.routes, old?.ports], [resolved.routes, resolved.ports]))
   const held = before
     .filter((each) => isServed(each) && !clashesWith(declared, each) && !clashesWith(returning, each))
@@ -142,7 +152,7 @@ function servedAfter(view: StoreView, { id, resolved, handover, isRollback }: Se
   return { waiting, yielded, held, certificates }
 }
 
-/** A route whose service has not started yet, as in a stack's first deploy, has no visitors to keep. */
+/** False for a route whose service has not started yet, as in a stack's first deploy. Such a route has no traffic to preserve. */
 function isServing(view: StoreView, { service, redirectTo }: OwnedRoute): boolean {
   const hasRun = service.provenVersion !== undefined || service.kept?.some(({ verdict }) => verdict === 'good') === true
   return redirectTo !== undefined || hasRun || view.runningOfService(service.id).size > 0
@@ -159,7 +169,8 @@ function interimCertificate(
   routes: readonly OwnedRoute[],
   namespace: string | undefined,
 ): InterimCertificate | undefined {
-  // Another namespace's certificate is not this service's to keep, and a catch-all route is not this host's site.
+  // A service may not keep another namespace's certificate, and a catch-all route does not count as an existing site of this
+  // host.
   const own = routes.filter(({ service }) => service.namespace === namespace)
   for (const { host: from, tls, service } of own) {
     if (tls === undefined) continue

@@ -1,6 +1,10 @@
 /**
- * The routes and ports that proxies serve now. Every access rule is expressed as an ordinary route of the service that gets the
- * requests, so proxies of earlier releases enforce it too. Apply does not read this. Pure.
+ * Computes the HTTP routes and ports that the leader sends to the proxies. They differ from the specs during a rollout, and while
+ * a route is "pending": declared by one service, but still served by another. The access rules of pending routes and of old tasks
+ * are added, so that no request bypasses them in the meantime.
+ *
+ * Each rule becomes an ordinary route of the service that gets the requests, so older proxies enforce it too. Applying commands
+ * does not depend on this. Pure.
  */
 
 import type { Service } from '../../../../model/spec/service.js'
@@ -22,15 +26,22 @@ export interface ServedRoute extends OwnedRoute {
   readonly certificate?: Pick<ResolvedRoute, 'host' | 'tls'> & { readonly namespace: string | undefined }
 }
 
-/** What a service serves by its own records. `portIndex` refers to `ports`. */
+/** The routes and ports that one service serves, before other access rules are added. A route's `portIndex` refers to `ports`. */
 export interface ServedSpec {
   readonly routes: readonly ResolvedRoute[]
   readonly ports: readonly ResolvedPort[]
 }
 
-/** No secret can have this name. Proxies respond 503 to a login without users, also for the path's other spellings. */
+/**
+ * No secret can have this name, so basic authentication with it has no users. Proxies then respond 503, also for alternative
+ * spellings of the path.
+ */
 const closedSecret = '(pending route)'
 
+/**
+ * The declared routes and ports, without those that another service serves, and with those that this service keeps serving until
+ * a successor takes over (`held`).
+ */
 export function servedSpecOf(view: StoreView, service: Service): ServedSpec {
   const { routes: declared = [], ports: declaredPorts = [] } = view.spec(service.id, service.specVersion) ?? {}
   if (service.served === undefined) return { routes: declared, ports: declaredPorts }
@@ -56,7 +67,10 @@ function unpublished({ published: _published, address: _address, proxyProtocol: 
   return port
 }
 
-/** @param services Must include all services that share a host with the routes of interest. */
+/**
+ * The proxies' routing table, with access rules and certificates.
+ * @param services Must include all services that share a host with the routes of interest.
+ */
 export function servedRoutes(view: StoreView, services: readonly Service[] = [...view.services()]): readonly ServedRoute[] {
   const own = services
     .map((service) => ({ service, routes: servedSpecOf(view, service).routes }))
@@ -65,7 +79,7 @@ export function servedRoutes(view: StoreView, services: readonly Service[] = [..
   const table = new Map<string, ServedRoute>()
   for (const { service, routes } of own)
     for (const route of protectedRoutes(view, service, routes)) {
-      // Another service has the path, but its other spellings still lead to this one.
+      // If another service has the path, alternative spellings of it still reach this service, and need the access rule.
       const placed = owners.find(route.host, route.path)?.service === service ? route : guardingSpellings(route, service.id)
       table.set(routeKey(placed), { ...placed, service })
     }
@@ -97,7 +111,7 @@ export function servedPemOf(
   return certificate ? pemOf(view, certificate, certificate.namespace, open) : pemOf(view, route, service.namespace, open)
 }
 
-/** Adds the rules of the service's old tasks, and of the routes that it declares while another service serves them. */
+/** Adds the access rules of the service's old tasks, and of the routes that it declares while another service serves them. */
 function protectedRoutes(view: StoreView, service: Service, routes: readonly ResolvedRoute[]): readonly ResolvedRoute[] {
   const declared = service.served && view.spec(service.id, service.specVersion)?.routes
   const index = declared && new RouteIndex(routes)
@@ -110,7 +124,10 @@ function protectedRoutes(view: StoreView, service: Service, routes: readonly Res
   )
 }
 
-/** The route by which `serving` takes the requests of a protected route that is pending. */
+/**
+ * A temporary route that sends the requests for `pending` to the service of `serving`, with the access rules of `pending`. It
+ * responds 503 if those rules cannot be applied there.
+ */
 function standInRoute(serving: ServedRoute, pending: OwnedRoute): ServedRoute {
   const { tls, service, portIndex } = serving
   const path = isBelow(serving.path, pending.path) ? serving.path : pending.path
@@ -120,7 +137,8 @@ function standInRoute(serving: ServedRoute, pending: OwnedRoute): ServedRoute {
     service.namespace !== pending.service.namespace ||
     (pending.forwardAuth !== undefined && service.spec.labels?.[stackLabel] !== pending.service.spec.labels?.[stackLabel])
   const stripsOtherPrefix = serving.stripPath && serving.path !== '/' && serving.path !== path
-  // A successor's value for the very same route is an edit, such as a new password.
+  // For the same host and path, the successor's rules replace the old ones, because they are an edit such as a new password.
+  // Otherwise both apply.
   const rules = routeKey(serving) === routeKey(pending) ? rulesOf(pending) : rulesOfBoth(serving, pending)
   if (rules === undefined || serving.isClosed || isForeign || stripsOtherPrefix)
     return {
@@ -134,7 +152,7 @@ function standInRoute(serving: ServedRoute, pending: OwnedRoute): ServedRoute {
   return { ...serving, ...rules, ...location, ...(serving.stripPath && serving.path !== path && { stripPath: false }) }
 }
 
-/** Gives the route the certificate and the redirect that it will have after the switch. */
+/** Gives the route the certificate and the HTTPS redirect that it will have once the pending routes take effect. */
 function withHttps(route: ServedRoute, desired: RouteIndex<ServedRoute>): ServedRoute {
   const { host, path } = route
   const source = route.tls ? route : desired.ofHost(host).find(({ tls }) => tls)
@@ -147,7 +165,10 @@ function certificateOf({ certificate, host, tls, service }: ServedRoute): NonNul
   return certificate ?? { host, ...(tls && { tls }), namespace: service.namespace }
 }
 
-/** A host keeps its old certificate until ACME has issued the new one. Without one it stays on HTTP, except for its logins. */
+/**
+ * A host keeps its old certificate until ACME has issued the new one. Without one it stays on HTTP, except for routes that
+ * require authentication.
+ */
 function withInterimCertificates(routes: readonly ServedRoute[], services: readonly Service[]): readonly ServedRoute[] {
   const interim = new Map(
     services.flatMap(({ served, namespace }) =>

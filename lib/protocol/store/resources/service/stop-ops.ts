@@ -1,4 +1,8 @@
-/** Stops and starts services. The spec stays as it is, and the planner ends and creates the tasks. Pure. */
+/**
+ * The Raft log operations that stop and start a service. The spec stays as it is, and the leader's orchestrator stops and creates
+ * the tasks. A stop also cancels the stack's running deploy (a release) and an unfinished migration, which is a job that other
+ * services wait for. Every manager applies them. Pure.
+ */
 
 import { boolean, natural, string } from '../../../../base/wire/decode.js'
 import { levelOf } from '../../../../model/level.js'
@@ -69,7 +73,7 @@ export const stopOps = {
     }
     draft.write({ kind: 'service', key: id, record })
   }),
-  /** Records that a start no longer waits. Skips a service that has changed since `version`. */
+  /** Records that a started service no longer waits for its dependencies. Skips a service that has changed since `version`. */
   'service.started': operation({ level: 8, fields: { id: string, version: natural } }, (draft, { id, version }) => {
     const was = draft.tables.service(id)
     if (was?.version !== version) return
@@ -89,7 +93,10 @@ function cancelRelease(draft: StoreDraft, { spec: { name, labels }, namespace, s
   }
 }
 
-/** A command that has not reached a node yet is not interrupted, so it runs at the start. */
+/**
+ * Cancels a running pre-deploy task. One that has not reached a node yet is not cancelled, so it runs when the service is
+ * started.
+ */
 function cancelPreDeploy(draft: StoreDraft, service: Service): void {
   const { tables, atMs } = draft
   const job = levelOf(tables.cluster) >= cancelledRunLevel ? preDeployJobOf(tables, service) : undefined
@@ -125,7 +132,10 @@ function cancelledRun({ spec, runs = [], restartedVersion }: Service, atMs: numb
   }
 }
 
-/** A first version that runs well counts as good, and no task will show that later. */
+/**
+ * Clears the rollout's deadlines. A first version has no rollout; if it runs healthy, that is recorded now, because no task will
+ * remain to show it.
+ */
 function frozenRollout({ tables, atMs }: StoreDraft, was: Service): Partial<Service> {
   if (was.rollout === undefined)
     return !was.spec.mode?.job && verdictOnReplaced(tables, was, atMs) === 'good' ? { provenVersion: was.specVersion } : {}
@@ -133,7 +143,10 @@ function frozenRollout({ tables, atMs }: StoreDraft, was: Service): Partial<Serv
   return { rollout }
 }
 
-/** A sleeping service keeps the quota for one replica, so this needs no admission. */
+/**
+ * Wakes an autoscaled service that is at zero replicas. Such a service keeps the quota for one replica, so no quota check is
+ * needed.
+ */
 function wokenCount(draft: StoreDraft, { id, spec, specVersion, autoscaled }: Service): Partial<Service> {
   const resolved = draft.tables.spec(id, specVersion)
   if (autoscaled === undefined || resolved === undefined) return {}

@@ -1,4 +1,8 @@
-/** Evaluates a version of a service at the moment at which it is replaced. Only a good version is restored by default. Pure. */
+/**
+ * Classifies a service's version at the moment it is replaced: `good` if it has run healthy, `failed`, or `unproven` if it is too
+ * early to tell. By default, a rollback restores only a good version. Every manager computes this when it applies the update.
+ * Pure.
+ */
 
 import { levelOf } from '../../../../model/level.js'
 import type { Service } from '../../../../model/spec/service.js'
@@ -51,8 +55,8 @@ export function verdictOnReplaced(view: StoreView, service: Service, atMs: numbe
 }
 
 /**
- * How long a task must have run. During a pause the leader counts no slot as done, and a silent node may hide a crash. So the
- * period must have ended longer ago than a node can be silent without being down.
+ * How long a task must have run. During a pause the leader counts no slot as done, and an unresponsive node may hide a crash. So
+ * the time for which a node can be unresponsive without being marked down is added.
  */
 function provingMs({ cluster }: StoreView, { spec, rollout }: Service): number {
   const isUncounted = levelOf(cluster) >= 8 && rollout?.phase === 'paused' && rollout.done === 0
@@ -79,7 +83,7 @@ function hasCompleted(view: StoreView, service: string): boolean {
 function verdictBelowLevel5(view: StoreView, { id, rollout, spec }: Service): VersionVerdict {
   const taskCounts = view.taskCounts(id)
   const running = view.runningOfService(id).size > 0
-  // Restoring a version skips its start gate, so the version must have passed that gate once.
+  // Restoring a version skips its pre-deploy task and dependencies, so the version must have got past them once.
   if ((spec.preDeploy ?? spec.dependsOn) !== undefined && taskCounts.steadyCount + taskCounts.unsteady.size === 0)
     return 'unproven'
   if (rollout === undefined) return running || taskCounts.failures.size === 0 ? 'good' : 'failed'

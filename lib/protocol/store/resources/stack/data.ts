@@ -1,4 +1,7 @@
-/** Finds the bound data that belongs with a stack in Compose mode. Pure. */
+/**
+ * Finds the data that has to move with a stack in Compose mode, which runs the stack's services on one node. A binding is the
+ * record of which node has a volume's or directory's data; the functions return binding names. Pure.
+ */
 
 import type { Transfer } from '../../../../model/data/transfer.js'
 import { type StackNode, type StackRef, stackConstraintOf } from '../../../../model/stacks/stack-node.js'
@@ -25,7 +28,7 @@ export function movingWith(view: StoreView, stack: StackNode): readonly string[]
   return groupOf(view, here, node)
 }
 
-/** A binding that the stack has got since its move began. */
+/** A binding that the stack has gained since its move began, and that the move would leave behind. */
 export function leftBehindWithStack(view: StoreView, { stack, names }: Transfer): string | undefined {
   const record = stack && stackNodeOf(view, stack)
   return record && movingWith(view, record).find((name) => !names.includes(name))

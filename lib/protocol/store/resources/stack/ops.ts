@@ -1,4 +1,10 @@
-/** Changes the node of a stack, and records what is known of its project files. Pure. */
+/**
+ * Records and changes the node of a stack in Compose mode, which runs the stack's services on one node. Every manager applies
+ * these changes. Pure.
+ *
+ * Project files are the host files and directories that the stack's tasks mount and only read. `awaited` lists those that the
+ * node does not have yet, and `unsaved` those that a backup could not read. A binding records which node has a volume's data.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, optional, string } from '../../../../base/wire/decode.js'
@@ -27,7 +33,7 @@ import { stackKey } from './rows.js'
 const ofStack = { stack: string, namespace: optional(string) }
 
 export const stackOps = {
-  /** Gives another node to a stack that has no bound data on its present one. `has` are the project files that `to` has. */
+  /** Moves a stack that has no bound data on its current node. `has` lists the project files that the node `to` already has. */
   'stackNode.place': operation(
     { level: stackNodesLevel, fields: { ...ofStack, from: string, to: string, has: array(string) } },
     (draft, op) => {
@@ -52,7 +58,7 @@ export const stackOps = {
         )
     },
   ),
-  /** A backup has read a project file, or with `why` could not. */
+  /** Records that a backup has read a project file or, if `why` is set, has failed to. */
   'stackNode.filesRead': operation(
     { level: stackNodesLevel, isAnonymous: true, fields: { ...ofStack, path: string, why: optional(string) } },
     (draft, { path, why, ...of }) => {
@@ -90,7 +96,10 @@ export function loseProjectFiles(draft: StoreDraft, node: string): void {
   for (const stack of composeStacks(draft.tables)) if (stack.node === node) relocate(draft, stack, node)
 }
 
-/** Makes all stacks of a rebuilt cluster wait for a node and for their project files. @param saved Those in the backup. */
+/**
+ * After disaster recovery, makes all stacks wait for a node and for their project files.
+ * @param saved The project files that are in the backup.
+ */
 export function awaitRebuild(tables: Tables, saved: readonly (StackRef & { readonly path: string })[]): void {
   for (const stack of composeStacks(tables)) {
     const awaited = projectPathsOf(tables, stack).map(({ path }) => path)
@@ -99,7 +108,10 @@ export function awaitRebuild(tables: Tables, saved: readonly (StackRef & { reado
   }
 }
 
-/** Called after a transfer has switched its bindings. The stacks that follow the data change their node in the same command. */
+/**
+ * Called after a volume move or restore has bound its data to the target node. The stacks that follow the data change their node
+ * in the same command.
+ */
 export function followTransfer(draft: StoreDraft, { kind, names, to, stack: moved }: Transfer): void {
   const { tables } = draft
   for (const stack of stacksMayMove(tables) ? composeStacks(tables) : []) {

@@ -1,4 +1,9 @@
-/** Finds the node, the data and the project files of a stack in Compose mode. Pure. */
+/**
+ * Queries on the managers' store about stacks in Compose mode, which runs a stack's services on one node. Pure.
+ *
+ * Project files are the host files and directories that tasks mount and only read. Data that tasks write is instead "bound": a
+ * binding records which node has it. A rebuild is disaster recovery from a backup.
+ */
 
 import { mountBackupAt } from '../../../../model/data/backup-mode.js'
 import { checksumOfFiles } from '../../../../model/data/known-backups.js'
@@ -49,7 +54,7 @@ export function membersOf(view: StoreView, of: StackRef): readonly Service[] {
   return [...view.servicesIn(namespaceOf(of))].filter(({ spec }) => composeStackOf(spec) === of.stack)
 }
 
-/** The stack's record, or for a stack that an earlier release has deployed, what its labels say. */
+/** The stack's record. A stack that an older skein version deployed has none, so it is derived from the services' labels. */
 export function stackNodeOf(view: StoreView, of: StackRef): StackNode | undefined {
   const record = view.stackNode(of)
   if (record !== undefined) return record
@@ -70,7 +75,7 @@ export function composeStacks(view: StoreView): readonly StackNode[] {
   return [...stacks.values()].flatMap((of) => stackNodeOf(view, of) ?? [])
 }
 
-/** The stack whose node decides where the spec runs. Undefined if the file places the service. */
+/** The stack whose node decides where the spec runs. Undefined if the Compose file gives the service its own placement. */
 export function followedStackOf(view: StoreView, spec: ResolvedServiceSpec): StackNode | undefined {
   const of = stackConstraintOf(spec) === undefined ? undefined : stackOfSpec(spec)
   return of && stackNodeOf(view, of)
@@ -121,7 +126,7 @@ export function projectPathsOf(view: StoreView, of: StackRef): readonly ProjectP
     })
 }
 
-/** Why the task gets no node. Undefined unless a rebuild or its stack holds it back. */
+/** Why the task may not be scheduled yet. Undefined unless it waits for a rebuild, or for its stack's node or project files. */
 export function placementHold(view: StoreView, task: SlotRef): string | undefined {
   return rebuildHold(view, task) ?? stackHold(view, task)
 }
@@ -145,7 +150,7 @@ function stackHold(view: StoreView, { service, specVersion }: SlotRef): string |
   return `waits for its project files at ${path} on ${record.node}; copy them there, deploy from a machine that has them, or run \`${restore}\``
 }
 
-/** Stand for the project files that backups should hold. Empty below level 8. */
+/** Checksums that identify the project files that backups should contain. Empty below feature level 8. */
 export function projectChecksums(view: StoreView): readonly number[] {
   return (stacksMayMove(view) ? composeStacks(view) : []).flatMap((stack) =>
     projectPathsOf(view, stack).flatMap(({ path, isSkipped }) => (isSkipped ? [] : checksumOfFiles({ ...stack, path }))),

@@ -1,4 +1,7 @@
-/** The nodes of the stacks in Compose mode. */
+/**
+ * Defines the store's table that records on which node each stack in Compose mode runs. A record also lists the mounted project
+ * files that the node does not have yet (`awaited`), and those that a backup could not read (`unsaved`).
+ */
 
 import { string } from '../../../../base/wire/decode.js'
 import type { StackNode, StackRef } from '../../../../model/stacks/stack-node.js'

@@ -1,4 +1,10 @@
-/** The operations on tasks. Missing tasks are skipped, because a task may be deleted between planning and commit. Pure. */
+/**
+ * The Raft log operations that create, assign, update and delete tasks. Every manager applies them. Missing tasks are skipped,
+ * because a task may be deleted between planning and commit. Pure.
+ *
+ * A handle is a task's numeric key. A slot is one replica of a service, and the generation numbers the successive tasks of a
+ * slot.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
@@ -53,7 +59,7 @@ export const taskOps = {
       if (owner === undefined) {
         throw new SkeinError('ERR_SKEIN_NOT_FOUND', `service ${service}: was removed`, { kind: 'service', ref: service })
       }
-      // The plan was made before the stop.
+      // The service was stopped after the leader planned these tasks.
       if (stopOf(draft.tables, owner) !== undefined) return
       if (draft.tables.spec(service, specVersion) === undefined) {
         const current = draft.tables.service(service)?.specVersion
@@ -167,12 +173,18 @@ export const taskOps = {
   }),
 }
 
-/** Older managers drop `reason` when they decode an entry. While the cluster may have one, all managers go by the text. */
+/**
+ * Older managers drop `reason` when they decode an entry. While the cluster may have such a manager, all managers keep only the
+ * message.
+ */
 function atLevel<T extends TaskStatus>({ tables }: StoreDraft, update: T): T {
   return levelOf(tables.cluster) >= reasonLevel ? update : withStatus(update, { message: update.message })
 }
 
-/** The other task of an exchange waits for this task to end. That wait must count from the stop, not from its own creation. */
+/**
+ * True if another unfinished task in the slot waits for this one to end. That wait must count from this task's stop, not from the
+ * other's creation.
+ */
 function isBeingRelieved({ tables }: StoreDraft, task: Task): boolean {
   if (levelOf(tables.cluster) < 3 || isTerminal(task.observed)) return false
   return [...tables.tasksOfSlot(task.service, task.slot)].some((other) => other !== task && !isTerminal(other.observed))

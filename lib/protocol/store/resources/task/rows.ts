@@ -1,4 +1,7 @@
-/** The records of tasks, and the last generation of each slot. */
+/**
+ * Defines the task and slot tables of the managers' replicated store. A slot is one replica of a service, and the generation
+ * numbers its successive tasks. A task's id consists of service, slot and generation; its handle is a numeric key.
+ */
 
 import { integer, natural, number, oneOf, string } from '../../../../base/wire/decode.js'
 import { type Task, taskStates } from '../../../../model/tasks/task.js'

@@ -1,6 +1,8 @@
 /**
- * Counts over the tasks, updated with every write. Planners read these counts and the few eventful slots instead of all tasks.
- * The order of the maps and sets depends on a replica's history, so a plan must not depend on that order. Pure.
+ * Per-service task counts that every manager updates with each write, so that the orchestrator need not scan all tasks. A slot is
+ * one replica. A cohort is the unfinished tasks of one spec version, and a share is a cohort's tasks on one node.
+ *
+ * The order of the maps and sets depends on each manager's history, so a plan must not depend on that order. Pure.
  */
 
 import { isFailing } from '../../../../model/spec/health.js'

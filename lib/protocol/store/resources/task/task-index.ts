@@ -1,4 +1,7 @@
-/** Indexes tasks by handle, by (service, slot, generation) and by node. Pure. */
+/**
+ * Every manager's in-memory index of tasks: by handle (a task's numeric key), by service, slot and generation, and by node. A
+ * slot is one replica of a service, and the generation numbers its successive tasks. Pure.
+ */
 
 import { parseTaskId, type Task } from '../../../../model/tasks/task.js'
 import { namespaceOf } from '../../../../model/tenants/namespace.js'
@@ -15,6 +18,7 @@ interface Slot {
 interface ServiceSlots {
   /** Index is slot - 1. */
   readonly slots: (Slot | undefined)[]
+  /** The number of entries in `slots` that are defined. */
   used: number
   tasks: number
   /** The number of tasks by spec version. */
@@ -135,7 +139,7 @@ export class TaskIndex {
     }
   }
 
-  /** A flat copy of all tasks. Quick enough for one turn. */
+  /** A flat copy of all tasks. It is fast enough for one turn of the event loop. */
   copyTasks(): readonly Task[] {
     const tasks: Task[] = []
     for (const { slots } of this.#byService.values()) for (const slot of slots) if (slot !== undefined) tasks.push(...slot.tasks)

@@ -1,4 +1,10 @@
-/** The ways in which a transfer ends without a switch, and what other operations on bindings owe to transfers. Pure. */
+/**
+ * Fails or cancels transfers (moves, snapshots and restores of volume data), and checks that other volume operations do not
+ * conflict with them. Every manager applies these changes. Pure.
+ *
+ * A binding records which node has a volume's data. A `DataCopy` is data that no task uses, such as a snapshot or a move's
+ * source; `isDropped` tells its node to delete it.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { isRunCopy } from '../../../../model/data/copy-volume.js'
@@ -21,7 +27,10 @@ export function enterPhase(draft: StoreDraft, was: Transfer, phase: Transfer['ph
   writeTransfer(draft, { ...was, phase, pass: was.pass + 1, reason, phaseAtMs: draft.atMs })
 }
 
-/** What the target has got is to be deleted. Data that a restore has begun to overwrite stays, and its binding says so. */
+/**
+ * Ends the transfer, and marks what the target has received for deletion. Data that a restore has begun to overwrite stays, and
+ * its binding records that it is incomplete.
+ */
 export function abandonTransfer(draft: StoreDraft, transfer: Transfer, phase: 'failed' | 'cancelled', reason: string): void {
   const { id, kind, names, parts, to, namespace } = transfer
   enterPhase(draft, transfer, phase, reason)
@@ -42,7 +51,11 @@ export function transferBusyError({ kind, names: [name = ''], to }: Transfer): S
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is being transferred', reason: 'in-progress' })
 }
 
-/** Ends what concerns the data's present location: a copy, and the wait of an earlier move. @throws {SkeinError} as `rejectBusy` */
+/**
+ * Cancels the transfers that depend on the data's current location: a running snapshot, and an earlier move that still waits for
+ * its tasks to become healthy.
+ * @throws {SkeinError} as `rejectBusy`
+ */
 export function makeWay(draft: StoreDraft, names: readonly string[]): void {
   for (const transfer of [...draft.tables.transfers()]) {
     if (!transfer.names.some((name) => names.includes(name))) continue
@@ -53,7 +66,10 @@ export function makeWay(draft: StoreDraft, names: readonly string[]): void {
   }
 }
 
-/** The bound data no longer stems from a move's source, so a healthy task says nothing about that source. */
+/**
+ * Keeps the source data of earlier moves until an operator discards it. The bound data no longer derives from that source, so a
+ * healthy task does not show that the source can be deleted.
+ */
 export function keepSources(draft: StoreDraft, names: readonly string[]): void {
   for (const copy of [...draft.tables.dataCopies()])
     if (copy.kind === 'source' && !copy.isDropped && copy.names.some((name) => names.includes(name)))
@@ -64,7 +80,7 @@ export function keepSources(draft: StoreDraft, names: readonly string[]): void {
 export function beforeRebinding(draft: StoreDraft, name: string, node?: string): void {
   makeWay(draft, [name])
   keepSources(draft, [name])
-  // Such an upload must not become the data later.
+  // An upload that is being written under the volume's own name on another node must not become the bound data later.
   for (const copy of [...draft.tables.dataCopies()])
     if (copy.isInPlace && copy.node !== node && copy.names.includes(name)) writeDataCopy(draft, { ...copy, isDropped: true })
   const occupant = node === undefined ? undefined : occupantOf(draft.tables, node, sourceOf(name))

@@ -1,4 +1,10 @@
-/** Takes a restore from leg to leg. The bound data is overwritten only once its undo copy is recorded, or has been forgone. Pure. */
+/**
+ * Advances a volume restore over existing data through its steps ("legs"), on every manager. Pure.
+ *
+ * `fetch` brings the snapshot to the target node, `save` copies the current data into an undo copy, `write` overwrites the data,
+ * and `revert` puts the undo copy back after a failure. The data is overwritten only once its undo copy is recorded, or has been
+ * skipped.
+ */
 
 import { canRevert, firstLegOf, isMidway, legIdOf, undoRetentionMs } from '../../../../model/data/restore.js'
 import { type DataCopy, isActive, isWithin, type Transfer } from '../../../../model/data/transfer.js'
@@ -9,7 +15,7 @@ import type { StoreView } from '../../view.js'
 import { writeBinding } from '../volume/ops.js'
 import { abandonTransfer, enterPhase, writeDataCopy } from './ends.js'
 
-/** The last pass of `fetch`, `save` or `revert` is on the target's disk. */
+/** Called when the last copy pass of `fetch`, `save` or `revert` is on the target's disk. */
 export function endLeg(draft: StoreDraft, was: Transfer, sizeBytes: number): void {
   const { leg, phase, outcome, safeguards: { saved = [] } = {} } = was
   if (leg === 'fetch') enterPhase(draft, { ...was, leg: firstLegOf({ isStaged: false, saved }) }, phase)
@@ -25,7 +31,7 @@ export function endLeg(draft: StoreDraft, was: Transfer, sizeBytes: number): voi
   abandonTransfer(draft, was, outcome.phase, [outcome.reason, 'the earlier data is back in place'].filter(Boolean).join('; '))
 }
 
-/** Goes on without an undo copy, for which the disk has no space. */
+/** Continues without an undo copy, because the disk has no space for one. */
 export function forgoUndo(draft: StoreDraft, was: Transfer, warning: string): void {
   if (was.safeguards === undefined || was.leg !== 'save') return
   dropCopy(draft, was, 'save')
@@ -33,7 +39,7 @@ export function forgoUndo(draft: StoreDraft, was: Transfer, warning: string): vo
   enterPhase(draft, { ...was, safeguards, warnings, leg: 'write' }, 'copying')
 }
 
-/** Ends a restore with safeguards before its switch. Half-written data that is still wanted is first replaced by the undo copy. */
+/** Fails or cancels an unfinished restore. Half-written data that is still wanted is first replaced by the undo copy. */
 export function abandonRestore(draft: StoreDraft, was: Transfer, phase: 'failed' | 'cancelled', reason: string): void {
   const isWanted = draft.tables.node(was.to.node) !== undefined && !draft.tables.namespace(was.namespace ?? '')?.isPurging
   // Giving up midway leaves the tasks waiting, so a cancellation counts only if the restore is held up anyway.
@@ -55,14 +61,14 @@ export function abandonRestore(draft: StoreDraft, was: Transfer, phase: 'failed'
     )
 }
 
-/** Called at the switch, from which the undo copy's time counts. */
+/** Called when the restored data takes effect. Drops the fetched copy, and restarts the undo copy's retention period. */
 export function settleCopies(draft: StoreDraft, transfer: Transfer): void {
   if (transfer.safeguards?.isStaged) dropCopy(draft, transfer, 'fetch')
   const undo = draft.tables.dataCopy(legIdOf(transfer.id, 'save'))
   if (undo?.isUndo) writeDataCopy(draft, { ...undo, expiresAtMs: draft.atMs + undoRetentionMs })
 }
 
-/** From here on the tasks wait, until a restore or its revert has ended. */
+/** Marks the data as partly overwritten, so that its tasks wait until a restore or its revert has finished. */
 export function markOverwritten(draft: StoreDraft, transfer: Transfer): void {
   const sources = transfer.parts.flatMap(({ source, overwrites }) => (overwrites ? source : []))
   for (const was of namesIn(transfer, sources).flatMap((name) => draft.tables.volume(name) ?? []))

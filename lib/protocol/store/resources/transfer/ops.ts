@@ -1,4 +1,10 @@
-/** The operations on transfers and data copies. Those of the planner are skipped if the record has moved on. Pure. */
+/**
+ * The Raft log operations on transfers: moves, restores and snapshots (kind `copy`) of volume data. Every manager applies them,
+ * and skips a step that the leader planned from an outdated record. Pure.
+ *
+ * A transfer copies in numbered passes. A move or restore then switches the bindings, which record which node has the data. A
+ * data copy (`spare`) is data that no task uses, such as a snapshot, an upload or a move's source.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
@@ -32,11 +38,11 @@ import { transferKind, transferParts, transferPhase } from './rows.js'
 import { keepCopy, switchBindings } from './switch.js'
 
 const nodeRef = object({ node: string, nodeName: string })
-/** An interrupted import goes on where it was, if it is repeated within this time. */
+/** An interrupted import resumes if it is repeated within this time. */
 const uploadRetentionMs = 86_400_000
 
 export const transferOps = {
-  /** With `failure`, records a scheduled copy that cannot begin. */
+  /** With `failure`, records a scheduled snapshot that cannot begin. */
   'transfer.begin': operation(
     {
       level: 5,
@@ -116,7 +122,7 @@ export const transferOps = {
       if (to === 'syncing' && was.leg !== 'save') markOverwritten(draft, was)
     },
   ),
-  /** Takes the number after `pass`. Of two leaders, only one gets it. */
+  /** Claims the next pass number. If an old and a new leader both try, only one succeeds. */
   'transfer.pass': operation({ level: 5, fields: { id: string, pass: natural } }, (draft, { id, pass }) => {
     writeTransfer(draft, { ...atPass(draft.tables, id, pass), pass: pass + 1 })
   }),
@@ -157,7 +163,7 @@ export const transferOps = {
       writeTransfer(draft, { ...was, shortage: { deleted: deleted + (was.shortage?.deleted ?? 0), lackingBytes } })
     },
   ),
-  /** A leg of a restore, other than `write`, is complete. */
+  /** A step (`leg`) of a restore, other than `write`, is complete. */
   'transfer.endLeg': operation({ level: 6, fields: { id: string, pass: natural, sizeBytes: natural } }, (draft, op) => {
     endLeg(draft, atPass(draft.tables, op.id, op.pass), op.sizeBytes)
   }),
@@ -171,7 +177,7 @@ export const transferOps = {
     if (transfer.kind === 'copy') keepCopy(draft, transfer)
     else switchBindings(draft, transfer, op.marks)
   }),
-  /** Skipped after the switch. */
+  /** Fails or cancels the transfer. Skipped once the bindings have switched. */
   'transfer.abandon': operation(
     { level: 5, fields: { id: string, as: oneOf('failed', 'cancelled'), reason: string } },
     (draft, op) => {
@@ -214,6 +220,7 @@ export const transferOps = {
     (draft, { id, isPinned }) => pinCopy(draft, id, isPinned),
     () => ({ what: 'a pinned snapshot', level: pinsLevel }),
   ),
+  /** Marks a move's source once a task has been given the data on the target. */
   'spare.tried': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
     const was = draft.tables.dataCopy(id)
     if (was !== undefined) writeDataCopy(draft, { ...was, isTried: true })
@@ -228,7 +235,10 @@ export const transferOps = {
     const names = was.names.filter((name) => isPath(sourceOf(name)))
     writeDataCopy(draft, { ...was, id: volumes.length > 0 ? `${id}-kept` : id, kind: 'replaced', names, sources: paths })
   }),
-  /** Skipped if the data copy is no longer of this kind, or is needed. What a task has been given since is only forgotten. */
+  /**
+   * Marks a data copy for deletion, unless its kind has changed or a transfer needs it. If its data has been bound again since,
+   * only the record is deleted.
+   */
   'spare.drop': operation({ level: 5, fields: { id: string, kind: string } }, (draft, { id, kind }) => {
     const { tables } = draft
     const was = tables.dataCopy(id)
@@ -243,7 +253,10 @@ export const transferOps = {
   }),
 }
 
-/** The engines were asked before this command, and the tables may have changed since. @throws {SkeinError} */
+/**
+ * Validates the plan against the current tables, which may have changed since the nodes' engines were queried.
+ * @throws {SkeinError}
+ */
 export function checkPlan(view: StoreView, plan: TransferPlan): void {
   const { id, kind, names, parts, from, to } = plan
   const [name = ''] = names
@@ -266,7 +279,11 @@ export function checkPlan(view: StoreView, plan: TransferPlan): void {
   for (const { source, overwrites } of kind === 'copy' ? [] : parts) rejectTaken(view, to, source, overwrites ? names : [], copy)
 }
 
-/** @param besides The bindings that may have the location. @param own The data copy that may have it. */
+/**
+ * Throws if other data occupies this volume name or path on the target node.
+ * @param besides The bindings that may occupy it.
+ * @param own The data copy that may occupy it.
+ */
 function rejectTaken(view: StoreView, to: NodeRef, source: string, besides: readonly string[] = [], own?: DataCopy): void {
   const occupant = occupantOf(view, to.node, source)
   const isBound = boundOn(view, to.node, source, besides) !== undefined

@@ -1,4 +1,7 @@
-/** Exempts a snapshot from retention, or returns it there. Pure. */
+/**
+ * Pins or unpins a volume snapshot, including one that is still being taken. Retention neither deletes nor counts a pinned
+ * snapshot. Every manager applies this. Pure.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { isActive, sharesName } from '../../../../model/data/transfer.js'
@@ -17,7 +20,8 @@ export function pinCopy(draft: StoreDraft, id: string, isPinned: boolean): void 
     const message = `snapshot ${id}: there is none; only those of the kind copy in \`skein volume snapshot ls\` can be pinned`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'copy', ref: id })
   }
-  // A snapshot that is being taken has passed the quota on the condition that it displaces another.
+  // A snapshot that is being taken passed the quota check on the assumption that an older one would be deleted. Pinning either of
+  // them may prevent that.
   const affected = running.filter((each) => sharesName(each, pinned) && copiesDisplacedBy(tables, each).length > 0)
   if (isPinned && !pinned.isPinned && affected.length > 0)
     rejectOverQuota(tables, pinned.namespace, 'volumeCopies', { subject: `the pinned snapshot ${id}`, more: 1 })

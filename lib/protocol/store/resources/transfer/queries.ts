@@ -1,4 +1,10 @@
-/** Finds the data that belongs together, the tasks that use it, and the transfers that concern it. Pure. */
+/**
+ * Queries on the managers' store for transfers, which are moves, restores and snapshots of volume data: what must move together,
+ * which tasks use it, and which snapshots exist. Pure.
+ *
+ * A binding records which node has a volume's or path's data, and `names` are binding names. A `DataCopy` is data that no task
+ * uses; one of kind `copy` is a snapshot.
+ */
 
 import { isRunCopy } from '../../../../model/data/copy-volume.js'
 import { legIdOf } from '../../../../model/data/restore.js'
@@ -22,7 +28,10 @@ import { knowsDisks } from '../disk/queries.js'
 import { boundVolumesOfTask, dataOfTask, type SlotRef, volumeOwnerOf } from '../volume/queries.js'
 import { movableVolumesOfTask, slotVolumesOf } from '../volume/slot-queries.js'
 
-/** The slots with mounts or own volumes that run, or may: each live task, and each slot under its service's current spec. */
+/**
+ * The slots (replicas) with mounts or their own volumes that run or may run: each live task, and each slot under its service's
+ * current spec.
+ */
 export function slotsWithData(view: StoreView): readonly SlotRef[] {
   const slots: SlotRef[] = []
   for (const service of new Set([...view.servicesOfTasks(), ...Array.from(view.services(), ({ id }) => id)])) {
@@ -111,7 +120,10 @@ export function activeTransferOf(view: StoreView, names: readonly string[]): Tra
   return [...view.transfers()].find((each) => isActive(each) && each.names.some((name) => names.includes(name)))
 }
 
-/** True for an unchanged copy of sent files for which a task waits, because its node is down, gone, or has lost its engine. */
+/**
+ * True if the binding can be deleted without losing data: it is an unmodified copy of uploaded files, and a task waits for it
+ * because its node is down, removed, or has lost its engine.
+ */
 export function isReleasable(view: StoreView, name: string): boolean {
   const { isUnchanged, awaits, node: id = '' } = view.volume(name) ?? {}
   if (!isUnchanged || awaits === 'restore' || activeTransferOf(view, [name]) !== undefined) return false
@@ -124,7 +136,7 @@ export function isReleasable(view: StoreView, name: string): boolean {
   return slots.some(({ service, slot }) => [...view.tasksOfSlot(service, slot)].some(({ observed }) => observed === 'pending'))
 }
 
-/** The transfer for which a task gets no node. */
+/** The transfer that currently keeps this task from being scheduled. */
 export function transferHolding(view: StoreView, task: SlotRef): Transfer | undefined {
   if (dataOfTask(view, task).length === 0) return undefined
   for (const transfer of view.transfers()) if (isHolding(transfer) && usesData(view, task, transfer.names)) return transfer
@@ -151,7 +163,7 @@ export function nodeOfCopy(view: StoreView, { node, nodeName }: DataCopy) {
   return view.node(node) ?? view.nodeByName(nodeName)
 }
 
-/** The copies of a binding, newest first. */
+/** The snapshots of a binding, newest first. */
 export function copiesOf(view: StoreView, name: string): readonly DataCopy[] {
   return [...view.dataCopies()]
     .filter((copy) => isRetainedSnapshot(copy) && copy.names.includes(name))
@@ -177,7 +189,10 @@ function isWithinReach(view: StoreView, copy: DataCopy): boolean {
   return (nodeOfCopy(view, copy)?.state ?? 'down') !== 'down'
 }
 
-/** The copies that go when this copy is complete: each of their bindings then has `keep` newer, unpinned copies within reach. */
+/**
+ * The snapshots that retention deletes when this one is complete: each of their bindings then has `keep` newer, unpinned
+ * snapshots on live nodes.
+ */
 export function copiesDisplacedBy(view: StoreView, newest: Pick<Transfer, 'names' | 'keep' | 'isPinned'>): readonly DataCopy[] {
   const { names, keep } = newest
   if (keep === undefined || newest.isPinned) return []
@@ -193,7 +208,7 @@ export function copiesDisplacedBy(view: StoreView, newest: Pick<Transfer, 'names
   })
 }
 
-/** True if the transfer counts as the last attempt for this data. A scheduled copy of a part does not stand for the whole. */
+/** True if the transfer counts as the last attempt for this data. A scheduled snapshot of only some of the bindings does not. */
 export function standsFor(
   view: StoreView,
   transfer: Pick<Transfer, 'names' | 'scheduledAtMs'>,
@@ -209,7 +224,7 @@ export function copiesInNamespace(view: StoreView, namespace: string | undefined
   )
 }
 
-/** A restore or a return needs the data copy. */
+/** True while a restore, or the reversal of a move, needs the data copy. */
 export function isInUse(view: StoreView, { id }: DataCopy): boolean {
   return [...view.transfers()].some(
     (transfer) => isActive(transfer) && (transfer.spare === id || legIdOf(transfer.id, 'save') === id),

@@ -1,4 +1,8 @@
-/** The records of transfers and of data copies, by id. */
+/**
+ * Defines the store's tables of transfers and data copies. A transfer is a move, the reversal of a move (`return`), a restore or
+ * a snapshot (`copy`) of volume data. A data copy, stored as `spare`, is data on a node that no task uses, such as a snapshot or
+ * a move's source.
+ */
 
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
 import { pauseText } from '../../../../model/data/restore-point.js'

@@ -1,4 +1,8 @@
-/** The one log entry that ends a transfer: it checks again what the planner has checked, and switches the bindings. Pure. */
+/**
+ * Completes a volume transfer in one log entry, on every manager. A snapshot is recorded, and older ones are dropped by
+ * retention. For a move or restore, the leader's checks are repeated, and the bindings (the records of which node has the data)
+ * switch to the target node. Pure.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { type DataCopy, isWithin, outermostOf, type Transfer } from '../../../../model/data/transfer.js'
@@ -18,7 +22,7 @@ import { enterPhase, keepSources, writeDataCopy } from './ends.js'
 import { settleCopies } from './legs.js'
 import { awaitedTasks, copiesDisplacedBy, leftBehindBy } from './queries.js'
 
-/** An export that is interrupted cannot discard its copy. */
+/** The temporary snapshot of an export expires, because an interrupted export cannot discard it. */
 const exportRetentionMs = 3_600_000
 
 export function keepCopy(draft: StoreDraft, transfer: Transfer): void {
@@ -39,7 +43,11 @@ export function keepCopy(draft: StoreDraft, transfer: Transfer): void {
   enterPhase(draft, shouldReport ? { ...transfer, displaced: displaced.map((old) => old.id) } : transfer, 'done')
 }
 
-/** @param marks Of the data on the target, by source. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+/**
+ * Binds the transferred data to the target node.
+ * @param marks By volume or path, what distinguishes the data on the target from later data with the same name.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
 export function switchBindings(draft: StoreDraft, transfer: Transfer, marks: Readonly<Record<string, string>>): void {
   const { tables } = draft
   const { kind, names, parts, to } = transfer

@@ -1,4 +1,8 @@
-/** A scale-down may keep any slot. The bindings remember a removed service's slots, so a new service finds the same data. Pure. */
+/**
+ * Lets a service that is removed and created again find the data of its replicas. After a scale-down, the slots (replica numbers)
+ * in use need not start at 1. So a removal records each slot and its order (`turn`) in `leftBy` of its volume bindings, and the
+ * new service fills those slots first. Every manager applies this. Pure.
+ */
 
 import { dataOf, type VolumeBinding } from '../../../../model/data/volume.js'
 import { levelOf } from '../../../../model/level.js'
@@ -21,7 +25,10 @@ export function recordLeftSlots(draft: StoreDraft, service: Service): void {
       writeBinding(draft, { ...binding, leftBy: { slot, turn } })
 }
 
-/** Parks the slots of a new service whose data a removed service had in use, so that they are filled first. */
+/**
+ * The slots whose data a removed service was using, as the new service's `parked` list, which makes the orchestrator fill them
+ * first.
+ */
 export function leftSlots(view: StoreView, spec: ResolvedServiceSpec, id: string): Pick<Service, 'parked'> {
   if (!hasOwnData(view, spec, id)) return {}
   const left = leftFor(view, spec, id).flatMap(({ leftBy }) => leftBy ?? [])

@@ -1,4 +1,7 @@
-/** A slot's inventory, with what the tables add to its spec. Pure. */
+/**
+ * Lists the storage locations of one slot (replica): the mounts in its spec and its image's VOLUME paths. Each is combined with
+ * its binding, the store's record of which node has the data. Pure.
+ */
 
 import { type StorageLocation, storageLocationsOf } from '../../../../model/data/storage-locations.js'
 import { sourceOf, type VolumeBinding } from '../../../../model/data/volume.js'
@@ -34,7 +37,7 @@ export function declaredPathsOf(service: Service | undefined): readonly string[]
   return service?.spec.task.image === undefined ? [] : (service.imagePaths?.paths ?? [])
 }
 
-/** Of a slot's volumes at one path, the one that holds the slot, or else the one that a task was given last. */
+/** Of a slot's volumes at one path, the one that pins the slot to its node, or else the one that a task was given last. */
 export function currentAmong(bindings: readonly VolumeBinding[]): VolumeBinding | undefined {
   const usedAtMs = ({ automatic }: VolumeBinding): number => automatic?.usedAtMs ?? 0
   return bindings.find(holdsItsSlot) ?? bindings.toSorted((a, b) => usedAtMs(b) - usedAtMs(a))[0]

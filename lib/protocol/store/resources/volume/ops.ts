@@ -1,4 +1,10 @@
-/** Binds volumes and paths to nodes. The command that assigns a task writes the binding, so two nodes never get one volume. Pure. */
+/**
+ * The Raft log operations on bindings, which record which node has the data of a volume or host path. The command that assigns a
+ * task also writes its bindings, so two nodes never get the same volume. Every manager applies them. Pure.
+ *
+ * A binding's `mark` distinguishes the data from later data with the same name. `awaits` is `writers` while foreign containers
+ * may still write the data, `creation` after a fresh start was accepted, and `restore` while it is partly overwritten.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, oneOf, optional, string } from '../../../../base/wire/decode.js'
@@ -50,12 +56,15 @@ export const volumeOps = {
     },
     ({ acceptsWriters }) => (acceptsWriters ? { what: 'accepted writers', level: acceptedWritersLevel } : undefined),
   ),
-  /** Records a node's check of a copy of sent files. Skipped unless the name is bound to this node. */
+  /** Records whether tasks have modified a node's copy of uploaded files. Skipped unless the name is bound to this node. */
   'volume.checked': operation({ level: 5, fields: { name: string, node: string, isUnchanged: boolean } }, (draft, op) => {
     const was = draft.tables.volume(op.name)
     if (was?.node === op.node) writeBinding(draft, { ...was, isUnchanged: op.isUnchanged || undefined })
   }),
-  /** Skipped if a change has been reported since the plan was made. */
+  /**
+   * Unbinds an unmodified copy of uploaded files whose node is unavailable. Skipped if a change has been reported since the
+   * leader planned this.
+   */
   'volume.release': operation({ level: 5, fields: { name: string } }, (draft, { name }) => {
     if (isReleasable(draft.tables, name)) draft.write({ kind: 'volume', key: name, record: undefined })
   }),
@@ -144,7 +153,10 @@ function recordImageVolumes(draft: StoreDraft, { id, specVersion }: Pick<Service
   draft.write({ kind: 'service', key: id, record: { ...was, imageVolumesVersion: specVersion } })
 }
 
-/** Nobody recorded the VOLUME paths of containers that started below level 5. A single replica loses nothing by staying. */
+/**
+ * The VOLUME paths of containers that started below feature level 5 were not recorded. Assume that a single replica has some,
+ * because it loses nothing by staying on its node.
+ */
 export function assumeImageVolumes(draft: StoreDraft): void {
   for (const { id, specVersion } of [...draft.tables.services()]) {
     const spec = draft.tables.spec(id, specVersion)

@@ -1,4 +1,8 @@
-/** Looks up where volumes are. Pure. */
+/**
+ * Queries on the managers' store about which data a task uses and where it is. A binding records which node has the data of a
+ * volume or host path, and ties the tasks that use it to that node. A slot's own volumes are those that skein creates for a
+ * replica's image VOLUMEs and anonymous volumes. Pure.
+ */
 
 import { dataOf, isPath, marksLevel, ownerOfData, type SlotData, sourceOf } from '../../../../model/data/volume.js'
 import { levelOf } from '../../../../model/level.js'
@@ -32,6 +36,7 @@ export function namespaceOfData(view: Pick<StoreView, 'namespace'>, name: string
 
 export type { SlotRef }
 
+/** True from the feature level at which host paths are bound too, and bindings have a `mark` that identifies their data. */
 export function hasMarks(view: StoreView): boolean {
   return levelOf(view.cluster) >= marksLevel
 }
@@ -87,7 +92,7 @@ export function foldersReadBy(view: StoreView, task: Task): readonly string[] {
   return dataOfTask(view, task).flatMap(({ source, isWritten }) => (isPath(source) && !isWritten ? source : []))
 }
 
-/** The slots that are parked or have a task, in the order in which they are filled. */
+/** The slots that have a task or are parked (scaled away with their data kept), in the order in which they are filled. */
 export function slotsInUse(view: StoreView, { id, parked = [] }: Service): readonly number[] {
   const tasks = [...view.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')
   return [...new Set([...parked, ...tasks].map(({ slot }) => slot))]

@@ -1,4 +1,7 @@
-/** The bindings of volumes and paths to nodes, by name. */
+/**
+ * Defines the store's table of bindings, which record which node has the data of a volume or host path. An automatic binding is
+ * one that skein made for a replica's image VOLUME or anonymous volume; all others are ordinary.
+ */
 
 import { boolean, string } from '../../../../base/wire/decode.js'
 import { slotVolumeOf } from '../../../../model/data/slot-volume.js'
@@ -14,14 +17,14 @@ export const volumes = defineResource({
       code: 13,
       key: string,
       form: openFields<VolumeBinding>({ name: text, node: maybe(text), nodeName: text, hasData: plain(boolean) }),
-      // A task may change its copy after the backup.
+      // Drop `isUnchanged`, because a task may modify its copy of uploaded files after the backup.
       backup: { save: ({ isUnchanged: _, ...binding }) => binding, restore: unchanged },
     }),
   },
   open() {
     const volume = new SortedTable<VolumeBinding>()
     const [ordinary, automatic] = [new SortedTable<VolumeBinding>(), new SortedTable<VolumeBinding>()]
-    /** By the id of the namespace. */
+    /** The number of ordinary bindings, by namespace id. */
     const counts = new Map<string, number>()
     const ofSlots = new Groups()
     const ofServices = new Groups()
@@ -50,7 +53,7 @@ export const volumes = defineResource({
         /** The bindings of the own volumes of a service, or of one of its slots, automatic or not. */
         slotVolumes: (scopedService: string, slot?: number) =>
           slot === undefined ? ofServices.get(scopedService) : ofSlots.get(`${scopedService}.${slot}`),
-        /** The bindings among `slotVolumes` that are not loose. */
+        /** The bindings among `slotVolumes` that pin their slot to a node. */
         holdingSlotVolumes: (scopedService: string) => holding.get(scopedService),
         volumeCountOf: (namespaceId: string) => counts.get(namespaceId) ?? 0,
         get hasVolumes() {

@@ -1,4 +1,10 @@
-/** Records the volumes that skein creates for slots, and retires them. Pure. */
+/**
+ * The Raft log operations on the volumes that skein creates for a slot (replica): one for each VOLUME of its image, and each
+ * anonymous volume. Every manager applies them. Pure.
+ *
+ * Each volume has an automatic binding to its node, whose `hold` is the reason why the slot must stay there, or `none`. A volume
+ * that loses its task is "retired": kept as a data copy instead of being deleted at once.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, number, oneOf, optional, string } from '../../../../base/wire/decode.js'
@@ -16,8 +22,8 @@ import { namespaceOfData } from './queries.js'
 
 export const slotVolumeOps = {
   /**
-   * Records that these tasks have the volume on this node. A volume that the slot had left there is no longer retired.
-   * With `isFound`, the volume was not given to them now.
+   * Records that these tasks have the volume on this node. A volume that the slot had left there is no longer retired. `isFound`
+   * means that the volume was discovered rather than given to them now.
    */
   'slotVolume.use': operation(
     {
@@ -61,6 +67,7 @@ export const slotVolumeOps = {
       writeBinding(draft, { ...was, automatic: hold === 'ordinary' ? undefined : { ...automatic, hold } })
     },
   ),
+  /** Records whether an inspection found the volume empty. */
   'slotVolume.looked': operation({ level: 8, isAnonymous: true, fields: { name: string, isEmpty: boolean } }, (draft, op) => {
     const was = draft.tables.volume(op.name)
     if (was?.automatic !== undefined) writeBinding(draft, { ...was, automatic: { ...was.automatic, isEmpty: op.isEmpty } })
@@ -97,7 +104,7 @@ export const slotVolumeOps = {
       writeDataCopy(draft, { ...was, node, nodeName, sizeBytes, retired: { ...was.retired, wasEmpty: false, diskBytes } })
     },
   ),
-  /** No slot will return to the volume, so its seven days begin. */
+  /** No slot will return to the volume, so its seven-day retention period begins. */
   'retired.release': operation({ level: 8, isAnonymous: true, fields: { id: string } }, (draft, { id }) => {
     releaseRetired(draft, draft.tables.dataCopy(id))
   }),
@@ -109,13 +116,16 @@ export function releaseRetired(draft: StoreDraft, copy: DataCopy | undefined): v
   writeDataCopy(draft, { ...copy, expiresAtMs, retired: { ...retired, isMissed: false } })
 }
 
-/** A loose volume must not lose its slot while it is moved or restored, nor before a task has run with it. */
+/** Pins the slots of these volumes to their data during a move or restore, and until a task has run with it. */
 export function holdForTransfer(draft: StoreDraft, names: readonly string[]): void {
   for (const was of names.flatMap((name) => draft.tables.volume(name) ?? []))
     if (was.automatic?.hold === 'none') writeBinding(draft, { ...was, automatic: { ...was.automatic, hold: 'transfer' } })
 }
 
-/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the volume was given up since the leader chose it. The node then asks again. */
+/**
+ * Takes a retired volume on this node back into use.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the volume was given up since the leader chose it. The node then asks again.
+ */
 function revive(draft: StoreDraft, name: string, node: string): void {
   const { tables } = draft
   const copy = [...tables.dataCopies()].find(

@@ -1,4 +1,8 @@
-/** Looks up the volumes that skein has created for slots. Pure. */
+/**
+ * Queries on the managers' store about a slot's (replica's) own volumes, which skein creates for its image's VOLUME paths and
+ * anonymous volumes. Each has a binding, which records the node that has it. The binding is `automatic` unless it has been made
+ * an ordinary one. Pure.
+ */
 
 import { fateOf } from '../../../../model/data/fates.js'
 import { slotLabels, slotVolumeOf, slotVolumesLevel } from '../../../../model/data/slot-volume.js'
@@ -22,7 +26,7 @@ export function scopedServiceOf({ task, name }: ResolvedServiceSpec): string {
   return scopeOf(task) + name
 }
 
-/** True unless the binding gives way when its tasks go to another node. */
+/** True if the binding keeps the slot's tasks on the volume's node. */
 export function holdsItsSlot({ automatic }: VolumeBinding): boolean {
   return automatic?.hold !== 'none'
 }
@@ -48,7 +52,10 @@ export function ownVolumesOfTask(view: StoreView, { service, specVersion, slot }
   return all.filter((each) => belongsTo(each, service) && isMountable(pathOf(each.name)))
 }
 
-/** Those that a move takes along. The mount around an inner VOLUME carries its data, and an anonymous volume ends with its task. */
+/**
+ * The slot's own volumes that a move takes along. A VOLUME inside another mount ("inner") moves with that mount, and an anonymous
+ * volume ends with its task.
+ */
 export function movableVolumesOfTask(view: StoreView, task: SlotRef): readonly VolumeBinding[] {
   const spec = view.spec(task.service, task.specVersion)
   return ownVolumesOfTask(view, task).filter(
@@ -92,7 +99,7 @@ export function hasUnboundMounts(spec: ResolvedServiceSpec): boolean {
   return mountInfoOf(spec).hasUnbound
 }
 
-/** The scheduler asks for each task, and an inventory fills in every template of the spec. */
+/** Cached because the scheduler asks for each task, and `storageLocationsOf` fills in every template of the spec. */
 const mountInfoCache = new WeakMap<
   ResolvedServiceSpec,
   { readonly anonymousPaths: readonly string[]; readonly hasUnbound: boolean }
