@@ -1,6 +1,7 @@
 /**
- * The rules `placement.with` and `placement.apartFrom`. They name services of the same namespace, and are read from the services'
- * current specs. `apartFrom` binds both services. `with` binds only the follower, which is the service that has the rule. Pure.
+ * Affinity (`placement.with`) and anti-affinity (`placement.apartFrom`) between services of one namespace, read from their
+ * current specs. `apartFrom` constrains both services. `with` constrains only the follower: the service that has the rule, and
+ * must run on the nodes of the other. Pure.
  */
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import { isTerminal } from '../model/tasks/task.js'
@@ -16,9 +17,13 @@ export interface ResolvedAffinityRule {
   readonly nodes: ReadonlySet<string>
 }
 
-/** The nodes that the running pass has given tasks of a service, by `affinityKeyOf`. The view may not show them yet. */
+/**
+ * The nodes to which the current scheduling pass has assigned each service's tasks, by `affinityKeyOf`. The store may not show
+ * them yet.
+ */
 export type PlannedNodes = ReadonlyMap<string, ReadonlySet<string>>
 
+/** The services that name a given service in `with` (followers) or in `apartFrom` (avoiders). */
 interface Named {
   readonly followers: Service[]
   readonly avoiders: Service[]

@@ -1,15 +1,18 @@
 /**
- * Packs a group by best fit: tasks go to the node that they leave the fullest, and it takes all that fit before the next node gets
- * any. A node is as full as its emptier resource, so that a task does not use up the memory and strand the processors.
+ * The `binpack` placement strategy, for a group of identical tasks. They go to the node that they leave the fullest, and it takes
+ * all that fit before the next node gets any. A node counts as only as full as its emptier resource, so that tasks do not use up
+ * its memory and strand its CPUs.
+ *
+ * Each node is a row of the `NodeTable`, and `headroom` is how many of these tasks it can take.
  */
 import type { Resources } from '../model/spec/resources.js'
 import type { NodeTable } from './node-table.js'
 
-/** Favours a node whose two resources run out together. Without it, Google's cluster trace strands more processors. */
+/** Favours a node whose two resources run out together. Without it, more CPUs are stranded in Google's cluster trace. */
 const balanceWeight = 1 / 3
 /**
- * A resource is ignored if a task takes this many times more of the other. A larger value lets a token reservation decide, and
- * a smaller one strands processors in Google's trace.
+ * A resource is ignored if a task takes this many times more of the other. A larger value lets a negligible reservation decide,
+ * and a smaller one strands CPUs in Google's trace.
  */
 const lopsided = 64
 
@@ -20,7 +23,7 @@ const lopsided = 64
 export function binPacker({ cpuNanos, memoryBytes }: Resources) {
   return (table: NodeTable, rows: Int32Array, count: number): void => {
     const { headroom, assigned, total, freeCpuNanos, freeMemoryBytes, capacity } = table
-    // As parts of the cluster's capacity, processors and memory are comparable, and large nodes are kept for large tasks.
+    // As fractions of the cluster's capacity, CPU and memory are comparable, and large nodes are kept for large tasks.
     const [cpuPart, memoryPart] = [cpuNanos / (capacity.cpuNanos || 1), memoryBytes / (capacity.memoryBytes || 1)]
     const left = (row: number): number => {
       const tasks = Math.min(count, headroom[row]!)

@@ -1,6 +1,7 @@
 /**
- * Finds the fewest moves that spread a service evenly. The movable tasks are taken off their nodes and poured back by water-filling.
- * Where that leaves a choice, the nodes that have the most tasks now keep one more. Pure.
+ * Plans the rebalancing of a service: the fewest task moves that spread it evenly. The movable tasks are notionally removed, and
+ * then handed out again by water-filling, each to the node that has the fewest. On a tie, the nodes that have the most tasks now
+ * keep one more. Each node is a row of the `NodeTable`. Pure.
  */
 import { readSpread } from '../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
@@ -30,7 +31,7 @@ export interface MoveOptions {
   readonly worthOf?: (task: Task) => number
 }
 
-/** Serves the services of one pass. */
+/** Plans the moves of several services in one pass, against a shared table of node capacity. */
 export class TaskMover {
   readonly #view: StoreView
   readonly #nowMs: number
@@ -61,7 +62,7 @@ export class TaskMover {
       const row = table.row(node)
       if (row !== undefined && table.status[row] === nodeStatusCodes.open) movable[row]! += steady.size
     }
-    // Taking a node's last task away would force the service's followers to move too.
+    // Moving a node's last task would force the services that follow it (`placement.with`) to move too.
     for (const node of nodesOfFollowers(view, spec)) {
       const row = table.row(node)
       if (row !== undefined && movable[row]! > 0) movable[row]!--
@@ -82,7 +83,7 @@ export class TaskMover {
     return { count: takers.length, moves }
   }
 
-  /** By slot. */
+  /** The service's movable tasks on a node, in slot order. */
   #steadyOn(service: string, node: string): Task[] {
     const view = this.#view
     const slots = [...view.taskCounts(service).cohorts.values()].flatMap(({ shares }) => [...(shares.get(node)?.steady ?? [])])
@@ -99,7 +100,7 @@ interface Layout {
   readonly target: Int32Array
 }
 
-/** The usual case, which needs no sort. */
+/** A fast check for the usual case, in which no move would improve the spread. */
 function isEven({ rows, ofService, headroom }: NodeTable, movable: Int32Array): boolean {
   let [fullest, emptiest] = [0, Number.POSITIVE_INFINITY]
   for (const row of rows) {
@@ -109,6 +110,10 @@ function isEven({ rows, ofService, headroom }: NodeTable, movable: Int32Array): 
   return fullest - emptiest < 2
 }
 
+/**
+ * Distributes `count` tasks among `rows` into `layout.target`: first across the values of each spread preference, then across the
+ * nodes.
+ */
 function pour(layout: Layout, rows: Int32Array, [values, ...deeper]: readonly Int32Array[], count: number): void {
   const { table, movable, target } = layout
   const parts = (values === undefined ? Array.from(rows, (row) => Int32Array.of(row)) : branchesOf(rows, values))
@@ -121,7 +126,7 @@ function pour(layout: Layout, rows: Int32Array, [values, ...deeper]: readonly In
     .sort((a, b) => b.present - a.present || a.total - b.total)
   const headroom = Int32Array.from(parts, ({ part, own }) => Math.min(count, own + sumOver(part, table.headroom)))
   const level = Int32Array.from(parts, ({ present, own }) => present - own)
-  // With the level as tie-breaker, the order of the parts decides at the water line.
+  // Passing `level` as the tie-breaker makes the order of `parts` decide who gets the remainder.
   const assigned =
     values === undefined && layout.isPacked
       ? keepPacked(parts, headroom, count)
@@ -146,7 +151,10 @@ function keepPacked(nodes: readonly { readonly own: number }[], headroom: Int32A
   return assigned
 }
 
-/** A row for each task that a node takes (1) or gives (-1). The tasks that matter most come first. */
+/**
+ * Lists a node's row once for each task that it takes (`sign` 1) or gives up (-1). The emptiest takers and the fullest givers
+ * come first.
+ */
 function unitsOf({ table, movable, target }: Layout, sign: 1 | -1): readonly number[] {
   const units: { readonly row: number; readonly rank: number }[] = []
   for (const row of table.rows)

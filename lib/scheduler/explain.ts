@@ -1,4 +1,7 @@
-/** Explains why tasks found no node, by counting nodes per reason. `task why` shows the data, and `service ps` a summary line. */
+/**
+ * Explains why the scheduler found no node for a group of tasks (the pending tasks of one service version), by counting the nodes
+ * for each reason. `skein task why` shows the data, and `skein service ps` a summary line.
+ */
 
 import { assert } from '../base/assert.js'
 import { describeData } from '../model/data/volume.js'
@@ -29,7 +32,7 @@ export type PlacementReason = { readonly nodes: number; readonly names: readonly
   | { readonly kind: 'cpu' | 'memory'; readonly need: number; readonly mostFree: number }
   | { readonly kind: 'maxPerNode'; readonly limit: number }
   | { readonly kind: 'generic'; readonly resource: string; readonly need: number | 'all'; readonly mostFree: number }
-  /** `isOwn`: the rule stands in the task's own spec. `isAbsent`: the other service has no task on any node. */
+  /** `isOwn`: the rule is in the task's own spec. `isAbsent`: the other service has no task on any node. */
   | { readonly kind: 'with' | 'apartFrom'; readonly service: string; readonly isOwn: boolean; readonly isAbsent: boolean }
 )
 

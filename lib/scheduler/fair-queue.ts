@@ -1,6 +1,9 @@
 /**
- * The order in which pending tasks get capacity: by priority, then by weighted dominant-resource fairness, then by age. Pure.
- * A task that fits nowhere is passed over, and holds no capacity back.
+ * Decides the order in which the scheduler gives capacity to pending tasks: by priority, then by weighted dominant-resource
+ * fairness between namespaces, then by age. A namespace's share is the larger of its fractions of the cluster's CPU and memory,
+ * and the lowest weighted share takes the next turn. A task that fits nowhere is skipped, and holds no capacity back. A group is
+ * the pending tasks of one service version. Pure.
+ *
  * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011, algorithm 1 and §4.3.
  */
 
@@ -16,7 +19,7 @@ import type { PlacementStep } from './step.js'
 
 type PlaceGroup = (group: TaskGroup) => Iterable<PlacementStep>
 
-/** The pending groups of one namespace at one priority, oldest first. */
+/** The queue of one namespace at one priority: its pending groups, oldest first. */
 interface Line {
   readonly namespace: string
   readonly groups: TaskGroup[]
@@ -29,8 +32,8 @@ interface Line {
 }
 
 /**
- * A turn costs a scan of every node. So a turn grows to this part of the tasks that its line has tried, which bounds the number
- * of turns. The order is exact for a namespace's first 64 tasks in a pass, and within 3 % after that.
+ * Each turn scans every node. To bound the number of turns, a turn places at least this fraction of the tasks that its queue has
+ * already tried. The order is exact for a namespace's first 64 tasks in a pass, and within 3 % after that.
  */
 const turnGrowth = 1 / 32
 
@@ -41,7 +44,7 @@ export function priorityOf(view: StoreView, { service, spec }: Pick<TaskGroup, '
   return namespace === undefined ? priority : Math.min(priority, view.namespace(namespace)?.priorityMax ?? 0)
 }
 
-/** Serves the groups of one pass. */
+/** Places the groups of one scheduling pass in fair order. */
 export class FairQueue {
   readonly #view: StoreView
   readonly #table: NodeTable

@@ -1,4 +1,7 @@
-/** Decides how many tasks of a group each node can take, or why a node can take none. */
+/**
+ * The scheduler's filters. For a group (the identical pending tasks of one service version), they decide how many tasks each node
+ * can take, or why it can take none. A node is identified by its row in the `NodeTable`.
+ */
 
 import { driverBlocker } from '../model/nodes/driver-status.js'
 import { claimsOfTask, type PortClaim } from '../model/traffic/port.js'

@@ -1,4 +1,7 @@
-/** Identical tasks are placed together: a group is the pending tasks of one (service, spec version). */
+/**
+ * The scheduler's `TaskGroup`, and shared predicates about tasks, their nodes and their slots. A slot is the stable identity of
+ * one replica, and has a sequence of tasks.
+ */
 
 import type { Node } from '../model/nodes/node.js'
 import { meetsConstraints } from '../model/spec/constraints.js'
@@ -13,9 +16,9 @@ export interface TaskGroup {
   readonly service: string
   readonly specVersion: number
   readonly spec: ResolvedServiceSpec
-  /** Handles in slot order. */
+  /** The tasks' numeric handles in the store, in slot order. */
   readonly tasks: readonly number[]
-  /** The bound volumes that all these tasks mount. */
+  /** The volumes that all these tasks mount and that are bound to a node, each with that node. */
   readonly owners?: readonly VolumeOwner[]
 }
 

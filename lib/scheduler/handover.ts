@@ -1,4 +1,8 @@
-/** Keeps the capacity of a renamed service while it has no task, for its successor or for its own return. Pure. */
+/**
+ * Reserves node capacity while a deploy renames a service. Between the old service's stop and the new one's start, no task holds
+ * that capacity, so the scheduler withholds it from all other services. The reservation is stored as `room` in the stack's fence
+ * record, and expires. Pure.
+ */
 
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
 import type { ReservedAmounts } from '../model/stacks/release.js'
@@ -8,18 +12,18 @@ import type { StoreView } from '../protocol/store/view.js'
 import type { NodeTable } from './node-table.js'
 import type { PlacementStep } from './step.js'
 
-/** The kept capacity that no task holds, by node. */
+/** The reserved capacity that no task uses yet, by node. */
 type Unused = Map<string, ReservedAmounts>
 
 export class HandoverReservations {
-  /** When the first reservation is given up. */
+  /** When the earliest reservation expires. */
   readonly endsAtMs: number | undefined
   /** By the qualified names of the services that may use it. */
   readonly #reservations = new Map<string, Unused>()
   readonly #view: StoreView
   readonly #table: NodeTable
 
-  /** Takes the kept capacity from the table's free capacity. */
+  /** Subtracts the reserved capacity from the table's free capacity. */
   constructor(view: StoreView, table: NodeTable, nowMs: number) {
     this.#view = view
     this.#table = table
@@ -38,7 +42,7 @@ export class HandoverReservations {
     }
   }
 
-  /** Runs `place` with the capacity that is kept for this spec's service. */
+  /** Runs `place` with the capacity that is reserved for this spec's service made available. */
   lend(spec: ResolvedServiceSpec, place: () => PlacementStep): PlacementStep {
     const unused = this.#reservations.size === 0 ? undefined : this.#reservationOf(spec)
     if (unused === undefined) return place()

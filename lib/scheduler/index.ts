@@ -1,8 +1,12 @@
 /**
- * scheduler: assigns pending tasks to nodes and explains why a task fits nowhere. All pure.
+ * The scheduler assigns pending tasks to nodes, and explains why a task fits nowhere. It filters the nodes by resources,
+ * constraints, ports and volumes, then spreads or packs the tasks over those that remain. It is pure: the leader gives it a view
+ * of the store, and commits the operations that it returns.
+ *
+ * The filters and the spread strategy follow Docker Swarm's. Placing whole groups of identical tasks at once, on a columnar table
+ * of nodes, is skein's own.
  *
  * May import: base, model, store (the view). Must never know: links, the time of day, drivers.
- * Source: Docker Swarm's filters and spread strategy; the group kernel on columns is ours.
  * @module
  */
 export { breaksAffinity, type ResolvedAffinityRule, rulesForStaying } from './affinity.js'

@@ -1,4 +1,8 @@
-/** Finds the node for a task that has no binding yet, but whose data belongs with bound data. Pure. */
+/**
+ * Finds the node for a task whose data has no binding yet, but belongs with data that has one. A binding records which node has a
+ * volume or host path. Data belongs together if some service mounts both volumes (they are "tied"), or if another service uses
+ * the same host path. The name of a path's binding ends in `.SLOT`. Pure.
+ */
 
 import { boundVolumesOf, isPath, keyOf } from '../model/data/volume.js'
 import { meetsConstraints } from '../model/spec/constraints.js'
@@ -19,7 +23,7 @@ interface Index {
   readonly paths: ReadonlyMap<string, readonly string[]>
   /** The bound paths of the slots above 1, by `keyOf` of slot 1. */
   readonly later: ReadonlySet<string>
-  /** The services that may tie volumes together. */
+  /** The services with several mounts, which may tie volumes together. */
   readonly tying: readonly Omit<SlotRef, 'slot'>[]
 }
 
@@ -39,7 +43,10 @@ function indexOf(view: StoreView): Index {
   return index
 }
 
-/** The bindings that the same slot of any service has for a path. Stand-ins for a removed slot 1 come before its outdated data. */
+/**
+ * The bindings that the same slot of any service has for a path. If a service no longer has its slot 1, the binding of its lowest
+ * slot comes first, because slot 1's data is out of date.
+ */
 export function bindingsOfPath(view: StoreView, name: string): readonly string[] {
   const [{ paths, later }, key] = [indexOf(view), keyOf(name)]
   return [...(later.has(key) ? standInsFor(view, name) : []), ...(paths.get(key) ?? [])]
@@ -93,7 +100,8 @@ export function neighbourOf(view: StoreView, task: SlotRef, claimed?: ReadonlyMa
     ...paths.flatMap(({ name }) => bindingsOfPath(view, name).flatMap((each) => volumeOwnerOf(view, each) ?? [])),
     ...paths.flatMap(({ name }) => claimed?.get(keyOf(name)) ?? []),
   ]
-  // Below level 5 no path can be bound. The slot's history keeps the task with its data, also while its peer is upgraded.
+  // Below feature level 5 no path can be bound. The node of the slot's last run then keeps the task with its data, even while its
+  // peer is upgraded.
   const path = hasMarks(view) ? undefined : paths.find(({ binds }) => binds)
   const last = path && view.node(lastRunOf(view, task.service, task.slot)?.node ?? '')
   if (path !== undefined && last !== undefined) owners.unshift({ volume: path.name, node: last.id, nodeName: last.name })

@@ -1,4 +1,8 @@
-/** Free resources and task counts of all nodes, stored as columns. Built once per pass and updated as the pass assigns tasks. */
+/**
+ * The scheduler's working table: the free resources and task counts of all nodes, with a row for each node and a typed array for
+ * each column. It is built once per scheduling pass, and updated as the pass assigns each group: the pending tasks of one service
+ * version.
+ */
 
 import { nodeLevelOf } from '../model/level.js'
 import { amountOf, type GenericNeeds, ofKind } from '../model/nodes/generic.js'
@@ -39,7 +43,7 @@ export class NodeTable {
   readonly penalty: Int32Array
   /** Scratch for the group being placed: how many of its tasks still fit. */
   readonly headroom: Int32Array
-  /** Scratch of the kernel: how many of the group's tasks each node gets. */
+  /** Scratch for the result of spreading or packing: how many of the group's tasks each node gets. */
   readonly assigned: Int32Array
 
   /** The resources of the nodes that are neither down nor drained. */
@@ -51,7 +55,10 @@ export class NodeTable {
   readonly #ports = new Map<number, OccupiedPort[]>()
   /** The generic resources that tasks hold, by kind and row. */
   readonly #generic = new Map<string, Int32Array>()
-  /** See `Planned`. Only services with rules of affinity are recorded. */
+  /**
+   * The nodes to which this pass has assigned each service's tasks, by `affinityKeyOf`. Only services involved in affinity rules
+   * are recorded.
+   */
   readonly #planned = new Map<string, Set<string>>()
   readonly #view: StoreView
   readonly #affinities: ReadonlyMap<string, unknown>
@@ -121,7 +128,7 @@ export class NodeTable {
     if (this.#affinities.has(key)) this.#planned.set(key, (this.#planned.get(key) ?? new Set<string>()).add(this.nodes[row]!.id))
   }
 
-  /** Takes capacity from a node without a task, or with -1 gives it back. */
+  /** Sets capacity aside on a node without assigning a task. A `sign` of -1 gives it back. */
   withhold(node: string, { cpuNanos = 0, memoryBytes = 0, ...kinds }: ReservedAmounts, sign: 1 | -1): void {
     const row = this.row(node)
     if (row === undefined) return
@@ -211,7 +218,7 @@ export class NodeTable {
     return mask
   }
 
-  /** Per node 1 when its release understands the task. Remembered for the pass. */
+  /** Per node 1 if its skein version supports the task's feature level. Cached for the pass. */
   levelMask(task: ResolvedServiceSpec['task']): Uint8Array {
     const level = levelOfTask(this.#cluster, task)
     let mask = this.#levelMasks.get(level)

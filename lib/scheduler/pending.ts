@@ -1,4 +1,7 @@
-/** Finds the groups of tasks that wait for a node. Pure, with a cache. */
+/**
+ * The first phase of a scheduling pass: collects the tasks that wait for a node, grouped by service and spec version. The
+ * generators yield empty steps, so that the caller can let the event loop run. Pure, with a cache.
+ */
 import type { TaskCounts } from '../protocol/store/resources/task/task-counts.js'
 import type { StoreView } from '../protocol/store/view.js'
 import { awaitsPlacement, groupKeyOf, type TaskGroup } from './groups.js'
@@ -6,7 +9,7 @@ import { emptyPlacementStep, type PlacementStep, rowsPerStep } from './step.js'
 
 interface Pending {
   readonly revision: number
-  /** The lowest handle. */
+  /** The lowest task handle (a task's number in the store), which is that of the oldest task. */
   readonly oldest: number
   /** Handles in slot order, by spec version. */
   readonly versions: ReadonlyMap<number, readonly number[]>
@@ -18,7 +21,10 @@ export interface PendingGroup extends TaskGroup {
   readonly hasReplacements: boolean
 }
 
-/** Tasks that find no node stay pending, and every change in the cluster begins a pass. They are read again only if they changed. */
+/**
+ * Caches each service's pending tasks until they change. Tasks that find no node stay pending, and every change in the cluster
+ * begins another pass.
+ */
 const known = new WeakMap<TaskCounts, Pending>()
 
 /**

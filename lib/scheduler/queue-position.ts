@@ -1,11 +1,11 @@
-/** A pending task's position among those that wait for processors or memory, and how `task why` describes it. Pure. */
+/** A pending task's position among those that wait for CPU or memory, and how `skein task why` describes it. Pure. */
 
 /** A service whose tasks wait for capacity. */
 export interface WaitingService {
   readonly namespace: string
   readonly service: string
   readonly priority: number
-  /** The larger of the parts of the cluster's processors and memory that its namespace holds, from 0 to 1. */
+  /** Its namespace's dominant share: the larger of its fractions of the cluster's CPU and memory, from 0 to 1. */
   readonly share: number
   readonly weight: number
 }
@@ -21,7 +21,7 @@ export interface QueuePosition {
 
 export const aheadNamedMax = 3
 
-/** @param seesAll False for a caller who may learn no name and no number of another namespace. */
+/** @param seesAll False for a caller who must not learn any names or figures of other namespaces. */
 export function describeQueuePosition({ own, ahead, aheadCount, largest }: QueuePosition, seesAll: boolean): string {
   const isSeen = ({ namespace }: Pick<WaitingService, 'namespace'>): boolean => seesAll || namespace === own.namespace
   const names = ahead.map((other) => {

@@ -16,10 +16,10 @@ export const failuresMany = 5
  */
 export const failuresWithinMs = 5 * 60_000
 
-/** Penalties for nodes with fewer than `failuresMany` failures. Nodes with a lower penalty are tried first. */
+/** Penalties for nodes with fewer than `manyFailuresThreshold` failures. Nodes with a lower penalty are tried first. */
 const penaltyOf = { failure: 1, rejection: 2, missingImage: 1_000_000, stalledDisk: 2_000_000 } as const
 
-/** True if the node has the image, has rejected no task, and has seen fewer than `failuresMany` early failures. */
+/** True if the node has the image, has rejected no task, and has seen fewer than `manyFailuresThreshold` early failures. */
 export function isLightPenalty(penalty: number): boolean {
   return penalty <= penaltyOf.failure
 }
@@ -84,7 +84,10 @@ export interface Candidates {
   readonly tie: Int32Array
 }
 
-/** Picks the first `count` positions at the water line, ordered by (tie + given, position). */
+/**
+ * Picks the `count` candidates that get one more task after even spreading. `line` holds the positions of those with equally many
+ * tasks, which are ranked by `tie` plus `assigned`, then by position.
+ */
 export function firstInLine(line: readonly number[], { tie }: Candidates, assigned: Int32Array, count: number): number[] {
   const keys = new Int32Array(line.length)
   for (let index = 0; index < line.length; index++) keys[index] = tie[line[index]!]! + assigned[line[index]!]!

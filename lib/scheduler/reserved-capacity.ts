@@ -1,4 +1,8 @@
-/** Keeps the capacity of tasks that have just ended, or that a move or a restore has stopped, for their successors. Pure. */
+/**
+ * Reserves a task's capacity on its node until its replacement is placed, so that no other pending task takes it. This covers
+ * tasks that have just ended, and those stopped for a transfer: a volume move or restore, which holds the replacement back until
+ * the data is in place. Pure.
+ */
 
 import { isHolding } from '../model/data/transfer.js'
 import { isMeantToRun, isTerminal, type Task } from '../model/tasks/task.js'
@@ -58,7 +62,7 @@ export class ReservedCapacity {
       if (task.generation === 1) continue
       for (const transfer of transfers.filter(({ names }) => usesData(view, task, names))) {
         const { to, names, startedAtMs, phaseAtMs } = transfer
-        // Until the switch, a fault sends the task back to the data's present node.
+        // Reserve on both nodes: until the transfer switches over, a failure sends the task back to the data's current node.
         if (isHolding(transfer)) for (const { node } of [to, volumeOwnerOf(view, names[0] ?? '') ?? to]) this.#hold(node, task)
         else if (task.createdAtMs >= startedAtMs && task.createdAtMs <= phaseAtMs) this.released.add(task.handle)
       }

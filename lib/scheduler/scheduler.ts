@@ -1,6 +1,9 @@
 /**
- * Assigns pending tasks to nodes, group by group, and explains what could not be placed. Pure.
- * The store checks each assignment again during apply.
+ * One pass of the scheduler, which runs on the leader. It assigns pending tasks to nodes in groups (the tasks of one service
+ * version), and reports why any could not be placed. Replacements go first, then new tasks, in fair order if there are namespaces
+ * or priorities. For each group it filters the nodes, keeps tasks with their data, and spreads or packs the rest.
+ *
+ * Pure: it yields operations, and the store checks each assignment again when it applies them.
  */
 
 import { readSpread } from '../model/spec/constraints.js'
@@ -58,7 +61,7 @@ export function* placementSteps(view: StoreView, nowMs: number): Generator<Place
   }
   // Place replacements first. On a full cluster, another service must not take the capacity that an update or crash briefly frees.
   const [foremost, first, then]: [TaskGroup[], TaskGroup[], TaskGroup[]] = [[], [], []]
-  // A follower comes after the service that it runs with.
+  // A service with `placement.with` is placed after the service that it runs with.
   const follows = ({ service }: TaskGroup): number => Number(view.service(service)?.spec.placement?.with !== undefined)
   for (const group of table.hasAffinities ? groups.toSorted((a, b) => follows(a) - follows(b)) : groups) {
     if (!group.hasReplacements) {
@@ -71,7 +74,8 @@ export function* placementSteps(view: StoreView, nowMs: number): Generator<Place
       const isNew = task === undefined || task.generation === 1 || lacksNode(view, view.tasksOfSlot(group.service, task.slot))
       if (reserved.released.has(handle)) released.push(handle)
       else if (isNew) nodeless.push(handle)
-      // It must not take the capacity that the rollout frees for another slot, or the rollout would fail for lack of capacity.
+      // This slot lost its capacity before the rollout began. It must not take what the rollout frees for another slot, or the
+      // rollout would fail for lack of capacity.
       else if (lostCapacityEarlier(view, view.tasksOfSlot(group.service, task.slot))) waiting.push(handle)
       else replacing.push(handle)
       if (++rows > rowsPerStep) {
@@ -87,7 +91,10 @@ export function* placementSteps(view: StoreView, nowMs: number): Generator<Place
   const handovers = new HandoverReservations(view, table, nowMs)
   if (handovers.endsAtMs !== undefined) yield { ...emptyPlacementStep, wakeAtMs: handovers.endsAtMs }
   const placer = new VolumePlacer(view, (group) => handovers.lend(group.spec, () => place(table, group, view, nowMs)))
-  /** The tasks per node of services that get another turn. The view may not show this pass's assignments yet. */
+  /**
+   * The saved task counts per node of services that may be placed again in this pass. The view may not show this pass's
+   * assignments yet.
+   */
   const counts = new Map<string, Int32Array>()
   const isFair = view.namespaceCount() > 0 || then.some((group) => priorityOf(view, group) !== 0)
   let last: { readonly service: string; readonly mayReturn: boolean } | undefined
@@ -119,7 +126,10 @@ export function placementBlocker(view: StoreView, { id, specVersion }: Service, 
   return filters.fillHeadroom() > 0 ? undefined : explainPlacement(table, filters, group, 0, nowMs)
 }
 
-/** How many more tasks of this spec would fit, at most `count` per node, if one node took tasks again or took none. */
+/**
+ * How many more tasks of this spec would fit, at most `count` per node, supposing that the node `opened` accepted tasks and the
+ * node `closed` were drained.
+ */
 export function capacityFor(
   view: StoreView,
   service: string,

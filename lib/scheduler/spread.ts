@@ -1,6 +1,9 @@
 /**
- * Spreads a group by water-filling. The result equals picking the best node for one task at a time, but costs O(nodes ·
- * log(tasks)) instead of O(nodes · tasks). Spread preferences form a tree of label values, and each level is filled the same way.
+ * The `spread` placement strategy, for a group of identical tasks. It uses water-filling: a node's level is its number of the
+ * service's tasks, and the lowest levels are raised to a common water line, each within its headroom (how many more fit). The
+ * result equals picking the best node for one task at a time, but costs O(nodes · log(tasks)) instead of O(nodes · tasks).
+ *
+ * Spread preferences form a tree of label values, and each tier of it is filled in the same way.
  */
 import type { NodeTable } from './node-table.js'
 import { type Candidates, firstInLine } from './rank.js'

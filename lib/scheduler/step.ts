@@ -1,4 +1,4 @@
-/** What the ways of placing tasks hand back to the scheduler. */
+/** The unit of output of a scheduling pass: operations that assign tasks to nodes, and a report if some tasks found no node. */
 import type { Op } from '../protocol/store/command.js'
 import type { PlacementReport } from './explain.js'
 
@@ -6,7 +6,7 @@ import type { PlacementReport } from './explain.js'
 export interface PlacementStep {
   readonly ops: readonly Op[]
   readonly report: PlacementReport | undefined
-  /** Capacity becomes free at this time, without a change of the tables. */
+  /** Run another pass at this time, when capacity becomes free without any change in the store. */
   readonly wakeAtMs?: number
 }
 

@@ -1,4 +1,11 @@
-/** Returns tasks to the nodes that have their slot's unbound data, or their service's followers, if those nodes have capacity. Pure. */
+/**
+ * Sends a replacement task back to a preferred node, if that has capacity: the node with its slot's unbound data, or one where
+ * followers run (services with `placement.with` on this one). Unbound data, such as an image's VOLUME, is on a node without the
+ * task being pinned there.
+ *
+ * The giver is the slot's previous task, whose data the new one takes over. A parked slot has none, but its service has recorded
+ * its node. Pure.
+ */
 
 import { noResources, resourcesFit } from '../model/spec/resources.js'
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
@@ -21,7 +28,9 @@ export interface StickyPlacement {
   readonly others: readonly number[]
 }
 
-/** The task whose unbound data this task would take over. A successor that starts beside its predecessor takes none. */
+/**
+ * The task whose unbound data this task would take over. A task that starts while its predecessor keeps running takes over none.
+ */
 export function volumeGiverOf(view: StoreView, task: Task): Task | undefined {
   const last = lastRunOf(view, task.service, task.slot)
   if (last === undefined) return undefined
@@ -35,8 +44,8 @@ export function volumeGiverOf(view: StoreView, task: Task): Task | undefined {
 }
 
 /**
- * True if the task of a parked slot waits for this node, which has its data. A slot that had kept running would not have left
- * because the node is slow to register, or because others want its capacity.
+ * True if the task of a parked slot should wait for this node, which has its data. It waits if the node is merely slow to
+ * register, or if other tasks have taken its capacity, because neither would have moved a slot that had kept running.
  */
 export function awaitsNode(view: StoreView, task: Task, id: string): boolean {
   const [node, service, spec] = [view.node(id), view.service(task.service), view.spec(task.service, task.specVersion)]
@@ -53,7 +62,7 @@ export function isUnresponsive(view: StoreView, id: string): boolean {
   return isInService(node) && node?.state !== 'ready'
 }
 
-/** True if a slot with data on this node waits for its boot, and then for the end of a pause. A parked slot has no giver. */
+/** True if a slot with data on this node should wait for the node to reboot, and then for the end of a pause. */
 export function awaitsBoot(view: StoreView, id: string, giver: Task | undefined): boolean {
   const node = view.node(id)
   if (node === undefined || node.availability === 'drain') return false
@@ -74,7 +83,8 @@ export function placeStaying(table: NodeTable, group: TaskGroup, view: StoreView
   if (service === undefined || !returnsToItsNode(service, group.spec)) return placeBesideFollowers(table, group, view, nowMs)
   const [tasks, nodes, others]: [number[], string[], number[]] = [[], [], []]
   new NodeFilters(table, group).fillHeadroom()
-  // An engine that is away rejects tasks. That must not separate the other slots from their data once it is back.
+  // Ignore the tasks that failed with their node, for example while its engine was down. They must not separate the other slots
+  // from their data once it is back.
   const failures = [...view.taskCounts(service.id).failures].filter((task) => !endedWithNode(task))
   fillPenalty(table, group, failures, nowMs)
   const freesCapacity = (giver: Task, row: number): boolean =>
@@ -104,7 +114,7 @@ export function placeStaying(table: NodeTable, group: TaskGroup, view: StoreView
   return { tasks: [...tasks, ...rest.tasks], nodes: [...nodes, ...rest.nodes], others: rest.others }
 }
 
-/** True if this node has rejected the slot's last attempt because its engine was away. */
+/** True if this node rejected the slot's last task because its engine was down. */
 function metOutage(view: StoreView, { service, slot }: Task, node: string | undefined): boolean {
   const last = lastPlaced(view.tasksOfSlot(service, slot))
   return last?.observed === 'rejected' && last.node === node && endedWithNode(last)

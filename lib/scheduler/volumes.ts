@@ -1,4 +1,8 @@
-/** Places the tasks that have volumes or created paths: each goes to the node that has its data. Pure. */
+/**
+ * Places the tasks that have volumes or created host paths: each goes to the node that has its data. A binding records that node,
+ * the owner. Data without a binding is bound to the node on which its first task is placed. Volumes are "tied" if some service
+ * mounts them together, so that they must share a node. Pure.
+ */
 
 import { keyOf } from '../model/data/volume.js'
 import { modeOfService } from '../model/stacks/stack-mode.js'
@@ -22,7 +26,7 @@ export function reportKeyOf(view: StoreView, task: Task): string {
   return keyWith(groupKeyOf(task), volumeOwnersFor(view, task))
 }
 
-/** The owner nodes that decide where a task runs: those of its own bindings, or else a neighbour's. */
+/** The owner nodes that decide where a task runs: those of its own bindings, or else that of a tied volume or a shared path. */
 export function volumeOwnersFor(view: StoreView, task: Task): readonly VolumeOwner[] {
   const own = volumeOwnersOfTask(view, task)
   return own.length > 0 ? own : [neighbourOf(view, task) ?? []].flat()
@@ -32,7 +36,10 @@ function keyWith(groupKey: string, owners: readonly VolumeOwner[]): string {
   return [groupKey, ...owners.map(({ volume }) => volume)].join(' ')
 }
 
-/** Splits groups by volume during one pass. */
+/**
+ * Splits each group of pending tasks by the nodes that own their volumes, and passes the parts to `place`. One instance serves
+ * one scheduling pass.
+ */
 export class VolumePlacer {
   readonly #view: StoreView
   readonly #place: (group: TaskGroup) => PlacementStep

@@ -1,3 +1,7 @@
+/**
+ * The client's `cluster.access` API, which manages access keys: revocable credentials with one role. A key's secret is generated
+ * here, and the cluster receives only its fingerprint.
+ */
 import { isSkeinError } from '../../base/errors.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import type { AccessKey, AccessKeys } from '../../protocol/contract/access.js'
@@ -7,11 +11,11 @@ import { formatAccessString, makeAccessSecret } from '../../protocol/security/in
 import type { ClientCalls } from './calls.js'
 import { callerIn } from './namespaces.js'
 
-/** The most calls with an unknown outcome that can be repeated. */
+/** The most secrets that are kept for retries of `create` calls whose outcome is unknown. */
 const unsettledMax = 100
 
 export function accessOver({ call, caller, warn }: ClientCalls): AccessKeys {
-  /** By request id. The first attempt may have created the key, so a repeat must return the same key. */
+  /** The secrets of those calls, by request id. The first attempt may have created the key, so a retry must use the same secret. */
   const unsettled = new Map<string, Awaited<ReturnType<typeof makeAccessSecret>>>()
   return {
     async create(spec, o) {

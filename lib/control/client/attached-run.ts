@@ -1,4 +1,7 @@
-/** Connects the caller of a one-off job to its task, which starts only then. */
+/**
+ * The client side of an attached one-off job, like `docker run -i`. The job's task waits in `starting` until the caller attaches.
+ * Input and output are then streamed until it exits.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -14,9 +17,9 @@ type Stream = 'stdout' | 'stderr'
 
 /** Most tasks start within a second, but a pull can take minutes. */
 const pollMs = { first: 25, max: 500 }
-/** How long a run waits for a dependency that is unhealthy or keeps failing. */
+/** How long to wait for a dependency that is unhealthy or keeps failing. */
 const stuckMsMax = 30_000
-/** As in a task's log. */
+/** A longer unfinished line is emitted in parts. Task logs have the same limit. */
 const lineCharsMax = 16 * 1024
 
 export async function* attachedOutputOf(
@@ -35,12 +38,15 @@ export async function* attachedOutputOf(
     else await onOutput(response.stream, response.data)
   }
   yield* lines.end()
-  // Only the record tells a command that has finished from one that its node has stopped.
+  // Only the task's stored state shows whether the command finished or was stopped by its node.
   const ended = await awaitTask(calls, job, signal, ({ id, observed, away }) => id === task.id && (away || isTerminal(observed)))
   return 'type' in ended ? ended : exitOf(ended)
 }
 
-/** Resolves with an exit if the job fails without such a task, as after the failure of a dependency. */
+/**
+ * Polls until one of the job's tasks matches `isAwaited`. Returns an exit event instead if the job fails first, for example
+ * because a dependency failed.
+ */
 async function awaitTask(
   { call, clock }: RunCalls,
   job: Service,
@@ -62,7 +68,7 @@ async function awaitTask(
   }
 }
 
-/** The task would stay pending until an upgrade. */
+/** Fails if outdated nodes keep the task from being scheduled, because it would stay pending until an upgrade. */
 function rejectOlderNodes({ reason, why }: Task): void {
   if (reason?.code !== 'unschedulable' || !reason.obstacles.includes('node-outdated')) return
   const message = `a command with input or a terminal needs release 0.8.0 on its node: ${why}`
@@ -73,7 +79,7 @@ function exitOf({ observed, exitCode, why }: Task): JobExit {
   return { type: 'exit', exitCode: observed === 'complete' ? 0 : exitCode || 1, why }
 }
 
-/** Makes lines of the output, for a caller without `onOutput`. */
+/** Splits output chunks into line events, for a caller without `onOutput`. */
 class Lines {
   readonly #task: Task
   readonly #calls: RunCalls

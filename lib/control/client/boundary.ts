@@ -1,6 +1,6 @@
 /**
- * The boundary between the app and the public API. A call takes its input at once, and its result belongs to the caller.
- * Calls that skein makes for itself bypass it.
+ * Wraps the public API so that the app and skein share no mutable data. Arguments are copied when a call is made, and results are
+ * copied before the app receives them. skein's internal calls bypass these wrappers.
  */
 import { copyInput, copyResult } from '../../base/copy.js'
 import { isSkeinError } from '../../base/errors.js'
@@ -13,7 +13,10 @@ import type { AnyMethod, ControlCaller } from '../../protocol/contract/control.j
 type Api = Cluster & Replication
 type Method = (...args: unknown[]) => unknown
 
-/** Keys and topics encode their input at once. A state machine is not data, and `follow` yields the caller's own goals. */
+/**
+ * API members whose arguments are not copied here. `kv` and `broadcast` encode their input at once, `replicate` takes a state
+ * machine rather than data, and `follow` must yield the caller's own goal objects.
+ */
 const unwrapped: readonly string[] = ['kv', 'broadcast', 'replicate', 'follow'] satisfies (keyof Api)[]
 
 /** The code of the warnings in each member's results. */
@@ -30,7 +33,7 @@ const warningCodes: Readonly<Record<string, WarningCode>> = {
   volumes: 'volume',
 } satisfies { [Name in keyof Api]?: WarningCode }
 
-/** Hot paths. Their results are numbers, or are decoded before the app sees them. */
+/** RPC methods on hot paths, whose results are not copied. They are numbers, or are decoded before the app sees them. */
 const uncopied: ReadonlySet<AnyMethod> = new Set<AnyMethod>([
   'cache.batch',
   'kv.delete',
@@ -82,7 +85,10 @@ function wrapMethod(method: Method, code: WarningCode | undefined): Method {
   }
 }
 
-/** A manager responds to its own process with the frozen rows of its store. This gives the app what a client would get. */
+/**
+ * Copies results. A manager in the app's own process returns the frozen rows of its store, and the app should get the same plain
+ * objects as a remote client.
+ */
 export function withCopiedResults(caller: ControlCaller): ControlCaller {
   return {
     ...(caller.stopping && { stopping: caller.stopping }),
@@ -97,7 +103,7 @@ export function withCopiedResults(caller: ControlCaller): ControlCaller {
   }
 }
 
-/** The store remembers the detail of a rejection for retries. */
+/** The error's `detail` is copied too, because the store keeps it to respond to retries. */
 function rethrowWithCopiedDetail(error: unknown): never {
   throw isSkeinError(error) ? Object.assign(error, { detail: copyResult(error.detail) }) : error
 }

@@ -1,3 +1,8 @@
+/**
+ * Helpers shared by the client's API objects, such as `cluster.services`: validating and sending an RPC, implementing the `wait`
+ * option, and streaming logs. A goal is a state to wait for, such as a converged service. To follow a goal is to watch its
+ * progress until it is reached or fails.
+ */
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
 import { withoutUndefined } from '../../base/required-defined.js'
@@ -23,17 +28,17 @@ import type { Followed, FollowOptions, Goal } from '../../protocol/contract/watc
 import { followGoals } from './follow/follow.js'
 import { withReasons } from './with-reasons.js'
 
-/** For each service in a wait. A thousand replicas usually fail for one reason. */
+/** The most task start failures that one wait reports for each service. A thousand replicas usually fail for the same reason. */
 const startWarningsMax = 3
 
 export type ClientCalls = ReturnType<typeof callsOver>
 
-/** What the members of one `Cluster` are built from. */
+/** The dependencies from which the API objects of one `Cluster` are built. */
 export interface ClientDeps extends ClientCalls {
   readonly logger: Logger
   /** The finished object, for calls that are made of other calls. It cannot be read while the members are being built. */
   readonly cluster: Cluster
-  /** A member lists itself here while it holds data to send. A stop waits briefly for the set to empty. */
+  /** An API object adds itself to this set while it has unsent data. Shutdown waits briefly for the set to empty. */
   readonly busy?: Set<object> | undefined
 }
 
@@ -41,7 +46,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
   const caller = withReasons(connection)
   const checkWait = (name: string, o: WaitingCall | undefined): void =>
     warnings.flag(name, 'wait', o?.wait, 'the call does not wait', o)
-  // Parameters are validated before they travel, so that an error names the public call. The function is async so that invalid
+  // Parameters are validated before they are sent, so that an error names the public call. The function is async so that invalid
   // input rejects instead of throwing.
   const call = async <M extends UnaryMethod>(
     method: M,
@@ -142,7 +147,7 @@ export function checkLongDeadline(call: string, deadlineMs: number | undefined):
     throw invalidOption('deadlineMs', `${call}: deadlineMs: expected milliseconds above 0, got ${deadlineMs}`, deadlineMs)
 }
 
-/** A list accepts the call options in its filter too. Those in `o` take precedence. */
+/** Separates a list call's filter from any call options inside it, such as `signal`. The options in `o` take precedence. */
 export function splitFilter<T extends Call>(input: T, o: Call | undefined) {
   const { signal, deadlineMs, requestId, onWarning, ...filter } = { ...input }
   const options = withoutUndefined({ signal, deadlineMs, requestId, onWarning })

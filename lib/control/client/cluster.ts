@@ -1,3 +1,7 @@
+/**
+ * Assembles the core of the public `Cluster` object: services, jobs, tasks, nodes, secrets and so on. The APIs of `lib/features`,
+ * such as `kv` and `stacks`, are added separately.
+ */
 import { copyInput } from '../../base/copy.js'
 import { rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -15,7 +19,7 @@ import { type SpecFiles, servicesOver } from './services.js'
 import { tasksOver } from './tasks.js'
 import { workflowsOver } from './workflows.js'
 
-/** What the core's members need from features. */
+/** Functions from `lib/features` that the core API needs. They are injected, because the core may not import features. */
 export interface CoreClientHooks {
   readonly loadFiles: () => Promise<SpecFiles>
   readonly evacuate: Evacuate
@@ -79,7 +83,10 @@ export function coreMembers(deps: ClientDeps, { loadFiles, evacuate }: CoreClien
   } satisfies Partial<Cluster>
 }
 
-/** Follows the copies, and yields the caller's own goals, which programs use as keys. */
+/**
+ * Reports the progress of the copied goals (the states to wait for), but yields the caller's original goal objects, which
+ * programs use as keys.
+ */
 async function* followCopies(
   deps: ClientDeps,
   originals: ReadonlyMap<Goal, Goal>,

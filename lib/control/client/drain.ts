@@ -14,7 +14,7 @@ export async function requestDrain(caller: ControlCaller, ref: string, o: DrainC
   try {
     return await caller.call('nodes.availability', { ...params, ...(holdMs !== undefined && { holdMs }) }, head)
   } catch (error) {
-    // An older manager refuses `holdMs`. A caller that did not ask for a time gets that release's drain.
+    // An older manager rejects `holdMs`. Unless the caller set `timeoutMs` explicitly, retry without it.
     if (holdMs === undefined || o?.timeoutMs !== undefined || !isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) throw error
     return await caller.call('nodes.availability', params, head)
   }

@@ -1,4 +1,7 @@
-/** The public `events` and `audit`, which both read a numbered history and can follow it. */
+/**
+ * The client's `cluster.events` and `cluster.audit`. Both read a history of numbered entries page by page, and with `follow` keep
+ * polling for new ones.
+ */
 
 import { types } from 'node:util'
 import { anySignal } from '../../base/async/any-signal.js'
@@ -19,7 +22,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller, MethodParams } from '../../protocol/contract/control.js'
 import type { EventOptions } from '../../protocol/contract/insight/events.js'
 
-/** How often a follower asks. An empty response costs the leader one round of heartbeats. */
+/** The polling interval with `follow`. An empty response costs the leader one round of Raft heartbeats. */
 const followEveryMs = 300
 
 interface Page<Item> {
@@ -60,7 +63,7 @@ function history<Item>(
     namespaceId ??= namespace?.id
     if (namespace !== undefined && namespace.id !== namespaceId) throw namespaceRemoved(namespace.name)
     if (stale === true && items.length === 0 && !follow) {
-      // An empty response has no event that could carry the mark.
+      // An empty result has no event that could carry the `stale` flag, so fail instead.
       const { voters, reachable } = (await caller.call('status', {}, headOf(name, withoutRequestId(o)))).quorum
       const message = `${name} refused: the manager has no quorum, and may lack the events of that time. Bring managers back`
       throw new SkeinError('ERR_SKEIN_NO_QUORUM', message, { voters, reachable })

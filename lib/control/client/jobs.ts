@@ -22,7 +22,7 @@ interface JobsDeps extends Pick<ClientCalls, 'caller' | 'call' | 'clock' | 'warn
   readonly services: PlainServices
 }
 
-/** Half of Linux's limit for one variable. */
+/** Half of Linux's size limit for one environment variable. */
 const payloadBytesMax = 64 * 1024
 const retryMs = 250
 const startPollMs = 1_000
@@ -91,7 +91,10 @@ async function start(deps: JobsDeps, spec: JobSpec, o: JobRunOptions): Promise<J
   }
 }
 
-/** A job that fits no node has neither output nor an exit, so its caller would wait in silence. */
+/**
+ * Warns if the job's task cannot start. A job that cannot be scheduled produces no output and never exits, so its caller would
+ * wait without explanation.
+ */
 async function warnUnlessStarted(
   { call, clock, warnings }: JobsDeps,
   job: Service,

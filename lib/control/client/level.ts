@@ -1,4 +1,7 @@
-/** The public `level`. */
+/**
+ * The client's `cluster.level` API. The feature level is the set of features that all managers support, and it rises once they
+ * are all upgraded. `hold` pins the current level with a label on the managers, and `release` removes that label.
+ */
 
 import { findLevel, holdLabel } from '../../model/level.js'
 import { headOf } from '../../protocol/contract/call-options.js'

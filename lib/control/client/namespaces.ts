@@ -1,3 +1,4 @@
+/** The client's `cluster.namespaces` API. A namespace is one team's part of a cluster, with its own quotas and permissions. */
 import { allNamespaces, expectedNamespace, namespaceForm } from '../../model/tenants/namespace.js'
 import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { ControlCaller, MethodParams } from '../../protocol/contract/control.js'
@@ -27,7 +28,10 @@ export function namespacesOver(calls: ClientCalls): Namespaces {
   }
 }
 
-/** Makes the calls in a namespace, except those that name their own. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+/**
+ * Returns a caller whose calls use `namespace` unless they specify another.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
 export function callerIn(namespace: string, caller: ControlCaller): ControlCaller {
   if (typeof namespace !== 'string' || (namespace !== allNamespaces && !namespaceForm.test(namespace)))
     throw invalidOption('namespace', `namespace ${JSON.stringify(namespace)}: expected ${expectedNamespace}`, namespace)

@@ -1,4 +1,4 @@
-/** The public `networks`. */
+/** The client's `cluster.networks` API. Each method is one RPC to a manager. */
 
 import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { NetworkSpec, Networks } from '../../protocol/contract/networks.js'

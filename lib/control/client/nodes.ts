@@ -1,4 +1,4 @@
-/** The public `nodes`. */
+/** The client's `cluster.nodes` API, which inspects, labels, drains, promotes and removes nodes through RPCs to a manager. */
 
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { DrainCall, Node, Nodes } from '../../protocol/contract/nodes.js'
@@ -6,7 +6,7 @@ import type { ClientCalls } from './calls.js'
 import { requestDrain } from './drain.js'
 import { completeNode } from './with-reasons.js'
 
-/** Moves all bound data off a node, and waits for that. */
+/** Moves all volume data off a node, and waits until that is done. */
 export type Evacuate = (calls: ClientCalls, node: string, o: Pick<DrainCall, 'signal' | 'onProgress'>) => Promise<void>
 
 export function nodesOver(calls: ClientCalls, evacuate: Evacuate): Nodes {

@@ -1,4 +1,4 @@
-/** The public `secrets` and `configs`. */
+/** The client's `cluster.secrets` and `cluster.configs` APIs. "Payload" is the common term for a secret or a config. */
 
 import { toBytes } from '../../base/bytes.js'
 import { copyInput } from '../../base/copy.js'
@@ -49,6 +49,6 @@ export function payloadsOver({ call }: ClientCalls): Pick<Cluster, 'secrets' | '
 function newPayload(kind: PayloadKind, spec: PayloadSpec): MethodParams<'secrets.create'> {
   rejectUnknownOptions(`${kind}s.create`, spec, ['name', 'data', 'labels', 'note'], readOnlyKeys)
   const { name, data, labels = {}, note } = spec
-  // The spec may be an instance of a class, which the boundary does not copy.
+  // The public API does not copy arguments that are class instances, so copy the data here.
   return { name, data: copyInput(checkPayload(kind, toBytes(data))), labels, ...(note !== undefined && { note }) }
 }

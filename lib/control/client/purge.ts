@@ -1,4 +1,7 @@
-/** `namespaces.contents` and `namespaces.remove`. */
+/**
+ * The client's `namespaces.contents` and `namespaces.remove`. A purge removes a namespace with everything in it. It runs in the
+ * background, and the client polls until the namespace is gone.
+ */
 
 import { isOneOf, isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -32,7 +35,7 @@ export function removalsOver(calls: ClientCalls): Pick<Namespaces, 'contents' | 
   }
 }
 
-/** A purge outlasts an election. */
+/** A purge continues after a leader election, so a stale response or a lost quorum counts as still purging. */
 async function isPurging({ call }: ClientCalls, name: string, o: Call): Promise<boolean> {
   try {
     const { isPurging, stale } = await call('namespaces.get', { name }, o)

@@ -12,7 +12,7 @@ type Filter = Omit<MethodParams<'tasks.list'>, 'after'>
 export interface TaskListing extends List<Task> {
   /** The manager's wall clock at the last page, if the manager sent it. */
   readonly atMs: number | undefined
-  /** What the nodes have observed. A node of which the manager says nothing counts as having reported. */
+  /** Up to when each node has reported on its tasks. A node that the manager does not list counts as up to date. */
   readonly reports: NodeReports
 }
 

@@ -1,4 +1,7 @@
-/** Requests a rebalance, and waits for its end. */
+/**
+ * The client's `services.rebalance`, which asks the leader to redistribute a service's tasks across the nodes. With `wait`, it
+ * polls until that has finished.
+ */
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
@@ -9,7 +12,7 @@ import type { Service } from '../../protocol/contract/service-state.js'
 import { type ClientCalls, waitingCallOptions } from './calls.js'
 
 const pollMs = 250
-/** The wait outlasts an election, or the restart of a manager. */
+/** How long to keep polling without a fresh response, so that the wait survives an election or a manager's restart. */
 const unansweredMaxMs = 60_000
 
 /** The leader gives every move a deadline, so the wait needs none of its own. */

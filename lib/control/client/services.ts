@@ -1,4 +1,7 @@
-/** The public `services`. */
+/**
+ * The client's `cluster.services` API. Local files that a spec refers to are uploaded before the spec is written. With the `wait`
+ * option, a write also waits until the service has converged.
+ */
 
 import { isSkeinError } from '../../base/errors.js'
 import { passWarnings } from '../../model/call-warnings.js'
@@ -18,7 +21,7 @@ import { rebalance } from './rebalance.js'
 import { changedSpec, checkChange, updateService } from './update-service.js'
 import { unconfirmedRoutes } from './waiting/routes.js'
 
-/** `workflowsOver` adds the rest. */
+/** `Services` without its multi-step methods, which `workflowsOver` adds. */
 export type PlainServices = Omit<Services, 'wait' | 'run' | 'addresses' | 'stop'>
 
 /** Replaces the paths of the caller's host in a spec by digests, and back. */
@@ -28,7 +31,7 @@ export interface SpecFiles {
   withPathsOf(inputSpec: ServiceSpec | undefined, planned: ServiceSpec): ServiceSpec
 }
 
-/** A spec that is no object is refused by the call that takes it. */
+/** True if the spec refers to local files that are not uploaded yet. A malformed spec is rejected later, by the call itself. */
 const hasUnsent = (spec: ServiceSpec): boolean => unsentPathOf(spec?.task ?? {}) !== undefined
 
 export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFiles>): PlainServices {
@@ -38,7 +41,7 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
     warnings.ignoredReplicas('services', spec, o)
     return hasUnsent(spec) ? services.sendFiles(spec, signalOf(o)).then(write) : write(spec)
   }
-  /** A plan sends nothing. Its spec keeps the caller's paths, so that `apply` sends them. */
+  /** Plans a change without uploading files. The returned specs keep the caller's paths, so that `apply` uploads them. */
   const planned = async (
     input: readonly ServiceSpec[],
     o: WaitingCall | undefined,
@@ -55,7 +58,10 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
       ),
     }))
   }
-  /** Like `done`, but reads the service again after waiting, and waits for its routes. */
+  /**
+   * Performs a write. With `wait`, it then waits for the service to converge, reads it again, and waits for the proxies to serve
+   * its routes.
+   */
   const changed = async (
     o: WaitingCall | undefined,
     action: () => Promise<Service>,
@@ -81,7 +87,8 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
     )
     if (warning !== undefined) warnings.ofResult(warning, 'network', o)
     if (kind === 'restart' || service.rollout?.phase !== 'pending') return service
-    // A version that no task had tried may have got its first task meanwhile, and failed.
+    // A `pending` rollout has not run any task yet. If the service has been scaled up meanwhile, wait again, because its first
+    // task may fail.
     const { desired } = await services.get(written.id, signalOf(o))
     if (desired > 0) await done({ ...o, ...left() }, async () => written, goalOf)
     return service

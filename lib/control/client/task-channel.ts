@@ -15,7 +15,7 @@ type ChannelCalls = Pick<ClientCalls, 'caller' | 'call'>
 type Input = AsyncIterable<Uint8Array | string | TerminalSize> | Iterable<Uint8Array>
 
 interface Opening {
-  /** The public call. */
+  /** The name of the public method, for error messages. */
   readonly name: string
   readonly ref: string
   /** Without its id. Undefined fields are left out. */
@@ -72,7 +72,10 @@ function leaderOf(call: ClientCalls['call'], signal: AbortSignal | undefined): P
   )
 }
 
-/** The leader relays the streams. A lost link does not tell whether the leader or the task's node has gone. */
+/**
+ * Adds the likely cause to a channel's error. The leader relays the streams, so a lost connection may mean that either the leader
+ * or the task's node has gone. A change of leader tells the two apart.
+ */
 async function explained(
   call: ClientCalls['call'],
   cause: unknown,

@@ -1,4 +1,4 @@
-/** The public `tasks`. */
+/** The client's `cluster.tasks` API, which inspects tasks, reads their logs, and runs commands in them. */
 
 import { withServiceRef } from '../../model/service-ref.js'
 import { headOf, rejectUnknownOptions, sharedOptions, withoutRequestId } from '../../protocol/contract/call-options.js'

@@ -12,8 +12,11 @@ import type { Service } from '../../protocol/contract/service-state.js'
 const conflictsMax = 10
 
 /**
- * Repeats the write after each version conflict. The cluster may remember a conflict under the write's id, so the caller's id gives
- * a sequence of ids. The loop skips only those with a remembered conflict. A retry therefore reaches the id that succeeded.
+ * Reads the service and writes the change, and starts over after a version conflict.
+ *
+ * The cluster deduplicates writes by request id, and may store a conflict as an id's result. So a sequence of ids is derived from
+ * the caller's id, and the loop moves to the next one only after such a stored conflict. If the caller retries the whole call, it
+ * therefore reaches the id that succeeded, and the change is not applied twice.
  */
 export async function updateService(
   read: () => Promise<Service>,

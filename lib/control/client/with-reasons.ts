@@ -1,4 +1,7 @@
-/** Gives every task and node in a response its typed reason, and renders `why` from it, whichever release the manager runs. */
+/**
+ * Normalises responses on the client, whichever release the manager runs. Every task and node gets `reason`, a machine-readable
+ * explanation of its state, and `why`, the same explanation as text.
+ */
 
 import { copyResult } from '../../base/copy.js'
 import { nodeReason } from '../../model/nodes/node-status.js'

@@ -1,4 +1,7 @@
-/** What the steps of one long call share: the cluster, one signal, one deadline, and the listener for progress. */
+/**
+ * The context of one multi-step client call, such as a deploy. Its steps share one abort signal, one deadline and one progress
+ * listener.
+ */
 
 import { abortable } from '../../base/async/abort.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
@@ -23,7 +26,10 @@ export class Workflow<in Event = never> {
   readonly #logger: Logger
   readonly #options: LongCall<Event | WaitEvent>
   readonly #startMs: number
-  /** By their text. A call may learn the same fact twice, for example when it compares its files again. */
+  /**
+   * Warnings already emitted, by text, so that none is repeated. A call may find the same problem twice, for example when it
+   * compares its files again.
+   */
   readonly #warnings = new Map<string, Remark>()
 
   /**
@@ -103,7 +109,10 @@ export class Workflow<in Event = never> {
     return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: this.name, timeoutMs })
   }
 
-  /** A listener's mistake must not leave a change half done. A listener that returns a promise is not waited for. */
+  /**
+   * Passes an event to `onProgress` without awaiting it. The listener's errors are only logged, so that they cannot leave a
+   * change half done.
+   */
   emit(event: Event | WaitEvent): void {
     if (isWarning(event)) {
       if (this.#warnings.has(event.text)) return
@@ -136,7 +145,10 @@ function isWarning(event: unknown): event is Remark {
   return (event as Partial<Remark>).type === 'warning'
 }
 
-/** A text such as "false" would count as true, and might prune. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+/**
+ * Rejects flags that are not booleans. The string "false" is truthy, and could turn on a destructive option such as `prune`.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
 export function rejectNonBooleans(call: string, flags: Readonly<Record<string, unknown>>): void {
   for (const [option, value] of Object.entries(flags))
     if (value !== undefined && typeof value !== 'boolean')

@@ -1,4 +1,4 @@
-/** The core's calls that are made of other public calls. */
+/** Adds the client methods that are composed of several other calls, such as `services.wait` and `services.run`. */
 
 import { refOf } from '../../model/service-ref.js'
 import { oneOffSpec } from '../../model/spec/one-off.js'

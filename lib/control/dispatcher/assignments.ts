@@ -1,5 +1,8 @@
 /**
- * Builds the assignment messages for one worker: the full set first, then differences. Pure.
+ * Builds the messages in which the leader tells one worker what to run: the full set of its tasks first, then numbered
+ * differences. They also carry the tasks' secrets and configs (payloads), and updates to the catalog, which lists the routes and
+ * reachable tasks for the node's proxy.
+ *
  * An ended task stays assigned until its record is deleted, so that the worker keeps its logs while users can request them.
  */
 
@@ -32,7 +35,7 @@ const payloadsPerMessageBytes = 32 * 1024
 
 type PayloadUpdates = Pick<Assignments, 'secrets' | 'dropSecrets' | 'configs' | 'dropConfigs'>
 
-/** The specs of one message. Its tasks share them, so that a link carries each once. */
+/** The specs of one message. Its tasks share these objects, so that each spec is sent only once. */
 type Specs = Map<ResolvedServiceSpec, Pick<AssignedTask, 'spec' | 'labelled'>>
 
 export class AssignmentFeed {
@@ -50,7 +53,7 @@ export class AssignmentFeed {
   #managersSent = ''
   #sequence = 0
   #routedSent = 'null'
-  /** Set this when a table has changed from which the plan of routes is derived. */
+  /** Set this when a table has changed from which the node's plan for routed networks is derived. */
   isRoutedPlanStale = false
   /** The ids of removed namespaces, for the next message. */
   readonly removedNamespaces: string[] = []
@@ -256,7 +259,7 @@ function withEngineNetworks(view: StoreView, task: AssignedTask['spec']): Assign
   return { ...task, networks }
 }
 
-/** The time travels as an ordinary variable, so that workers of every release pass it on. */
+/** Passes a scheduled job's due time as an ordinary environment variable, so that workers of every release support it. */
 function withScheduledTime(view: StoreView, { service, specVersion }: Task, spec: AssignedTask['spec']): AssignedTask['spec'] {
   const forMs = view.service(service)?.runs?.find((run) => run.specVersion === specVersion)?.scheduledForMs
   return forMs === undefined ? spec : { ...spec, env: { ...spec.env, SKEIN_SCHEDULED_FOR: new Date(forMs).toISOString() } }

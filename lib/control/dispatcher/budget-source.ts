@@ -1,4 +1,7 @@
-/** The `minRunning` of the services whose driver is not built in. Another system may evict their tasks, and must know it. Pure. */
+/**
+ * Tracks disruption budgets for the leader to send to workers: the `availability.minRunning` of each service whose driver is not
+ * built in. Another system may evict such tasks, so it must know the limit.
+ */
 
 import { abilitiesOf, driverOf } from '../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../model/spec/service.js'

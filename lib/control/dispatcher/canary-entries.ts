@@ -1,4 +1,7 @@
-/** What the catalog says of a canary, so that proxies can weigh the versions and count their requests. Pure. */
+/**
+ * The canary fields of the catalog, which is the list of services and tasks that the leader sends to every node's proxy. Proxies
+ * use them to split traffic between the versions, and to count each version's requests.
+ */
 
 import type { Service } from '../../model/spec/service.js'
 import { openCanaryOf, periodOf } from '../../model/tasks/canary.js'

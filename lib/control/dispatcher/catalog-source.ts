@@ -1,4 +1,10 @@
-/** Derives the catalog from the tables, once for all workers. The cost follows the changes, not the size of the cluster. Pure. */
+/**
+ * Maintains the catalog on the leader. The catalog lists every reachable service with its names, ports and routes, and the tasks
+ * that serve it. Each node gets a copy, so that it can route requests without asking a manager.
+ *
+ * It is derived from the store once for all workers, and updated incrementally, so the cost depends on the changes rather than
+ * the cluster's size. A journal of changed ids lets each worker receive only what it has missed.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
@@ -224,7 +230,10 @@ function hasLostEngine(view: StoreView, { service, specVersion }: Task, node: No
   return trouble !== undefined && runtime === undefined && driver === engineDriverOf(node)
 }
 
-/** The node's peer has ended but its host has not, and no replacement runs yet. */
+/**
+ * True if the cluster is waiting for this task's node to return: its skein process has exited but its host is still up, and no
+ * replacement task runs yet.
+ */
 function isAwaited(view: StoreView, task: Task, node: Node): boolean {
   const template = view.spec(task.service, task.specVersion)?.task
   return template !== undefined && awaitedUntilMs(task, template, node) !== undefined

@@ -1,4 +1,7 @@
-/** Tracks when this leader last replied to each node. A partitioned node starts its self-fencing timer no later than that. */
+/**
+ * Tracks when this leader last replied to each node. A node that loses contact stops its self-fencing tasks after a timeout, and
+ * that timeout starts no later than the last reply.
+ */
 import type { Clock } from '../../base/clock.js'
 
 /** Lives for one term. Entries of removed nodes are kept, because such a node may still be running its tasks. */

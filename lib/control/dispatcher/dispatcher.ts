@@ -1,4 +1,7 @@
-/** Implements SessionApi on the store while this manager is the leader. */
+/**
+ * The leader's end of worker sessions. A session is a node's registration with the leader, over which it sends heartbeats and
+ * task states, and receives its assignments. All state lives in a `DispatcherTerm`, which is discarded when leadership ends.
+ */
 
 import { noGaps, type ObservationGaps } from '../../model/tasks/reports.js'
 import type { CatalogService } from '../../model/traffic/catalog.js'
@@ -68,7 +71,10 @@ export class Dispatcher implements SessionApi {
     return this.#term?.isUnreported(node) ?? true
   }
 
-  /** The leader time up to which the failures of the node's tasks are in the tables; 0 while this manager does not lead. */
+  /**
+   * The time, on the leader's clock, up to which every failure of the node's tasks has been stored; 0 while this manager does not
+   * lead.
+   */
   reportedUntilMs(node: string): number {
     return this.#term?.watermarks.untilMs(node) ?? 0
   }
@@ -83,7 +89,7 @@ export class Dispatcher implements SessionApi {
     return this.#term?.watermarks.gapsOn(node) ?? noGaps
   }
 
-  /** A service, by id, as the proxies are told of it. */
+  /** The routing entry that the nodes' proxies receive for a service, by id. */
   catalogEntry(service: string): CatalogService | undefined {
     return this.#leading().catalogEntry(service)
   }

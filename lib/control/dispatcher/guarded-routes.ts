@@ -1,7 +1,7 @@
 /**
- * Keeps nodes of earlier releases from serving a route without its guard. They ignore options, so such a route travels in a field
- * that they do not know. In its place they get a service without tasks, and answer 503. Without that stand-in, a wider route would
- * take the requests. Pure.
+ * Keeps nodes of earlier releases from serving a guarded route (one with an access rule, such as a login) unprotected. They
+ * ignore route options, so the leader sends such a route in a field that they do not know. In its place they get a stand-in: a
+ * service without tasks, for which they respond with 503. Without the stand-in, a broader route would receive the requests.
  */
 import type { CatalogService } from '../../model/traffic/catalog.js'
 import { type ResolvedRoute, sharesHost } from '../../model/traffic/http-route.js'
@@ -11,12 +11,12 @@ export function standInId(service: string): string {
   return `${service}-guarded`
 }
 
-/** The service's entry as it travels, and its stand-in if it needs one. */
+/** Returns the service's entry as it is sent to the nodes, and its stand-in if it needs one. */
 export function withGuardsHidden(entry: CatalogService): readonly [CatalogService, CatalogService?] {
   const { routes = [], certificates = [] } = entry
   const guarded = routes.filter((route) => isGuarded(route) || (route.redirectTo ?? route.requestHeaders) !== undefined)
   if (guarded.length === 0) return [entry]
-  // Another spelling of a guarded path leads to an open route of the same host.
+  // Hide the host's other routes too, because a different spelling of a guarded path could match one of them.
   const isClosed = (route: ResolvedRoute): boolean => guarded.some(({ host }) => sharesHost(host, route.host))
   const id = standInId(entry.id)
   return [

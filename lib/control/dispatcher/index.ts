@@ -1,8 +1,9 @@
 /**
- * dispatcher: the manager's end of a worker's session.
+ * The dispatcher is the leader's end of each worker's session, modelled on Docker Swarm's dispatcher. It registers nodes, sends
+ * them their task assignments, and records the task states that they report. It also watches their heartbeats, and marks
+ * unresponsive nodes as degraded or down.
  *
  * May import: base, model, store, contract, overlay/transport. Must never know: how tasks run.
- * Source: Docker Swarm's dispatcher.
  * @module
  */
 export { isInCatalog } from './catalog-source.js'

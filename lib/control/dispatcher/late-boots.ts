@@ -1,8 +1,9 @@
 import type { Op } from '../../protocol/store/command.js'
 
 /**
- * When all hosts reboot together, the last ones find no quorum to record their shutdown. So if a term begins with hosts that return
- * from a shutdown, a node that fails to register counts as shut down too. Its tasks with data then wait for its boot. Pure.
+ * Recognises a reboot of the whole cluster. When all hosts reboot together, the last ones find no quorum to record their
+ * shutdown. So once a new leader has seen one host return from a shutdown, it records a node that fails to register as shut down
+ * too. That node's tasks with data then wait for it to boot.
  */
 export class LateBoots {
   readonly #expected = new Set<string>()

@@ -1,6 +1,7 @@
 /**
  * Tracks when a quorum last confirmed this manager as leader. A deposed leader may still reply to workers that the new leader has
- * marked down. Workers therefore run their self-fencing timers from the last confirmation, not from the last reply.
+ * marked down. So the timer after which an isolated worker stops its own tasks (self-fencing) runs from the last confirmation,
+ * not from the last reply.
  */
 import { everyShared } from '../../base/async/shared-intervals.js'
 import type { Clock } from '../../base/clock.js'

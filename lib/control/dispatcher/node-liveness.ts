@@ -1,13 +1,16 @@
 /**
- * Decides the state of each node from the leader's current evidence. Pure and stateless: once the changes are applied a second
- * run finds none, and a new leader reaches the same result from the same evidence.
+ * Decides whether each node is ready, degraded or down. The leader's evidence is session heartbeats, broken connections (links)
+ * and reports from members of the SWIM failure detector. The decision is stateless: once its changes are applied a second run
+ * finds none, and a new leader reaches the same result from the same evidence.
  *
  * - A node is down within a second if its link ended and its host then refused a connection.
  * - A node that two members report as failed is down after `lostAfterMs` of silence, so it survives a short partition.
  * - Silence alone makes a node degraded: it keeps its tasks but gets no new ones. After the pause tolerance the node is down.
- * - The brake: if a third of the nodes fall silent together, the leader itself may be partitioned, so no task moves for `holdMs`.
- *   Held nodes stay held while others return. The hold is stored in their records and survives a leader change.
- * Source: the zone brake of Kubernetes' node controller; Rapid (arXiv 1803.03620) for the cut.
+ * - The brake: if a third of the nodes stop responding together, the leader itself may be partitioned. They are then held in
+ * `degraded` for `holdMs`, so no task moves. Held nodes stay held while others return. The hold is stored in their records and
+ * survives a leader change.
+ *
+ * Source: the zone brake of Kubernetes' node controller; Rapid (arXiv 1803.03620) for cut detection.
  */
 
 import { earlier } from '../../base/clock.js'
@@ -226,7 +229,10 @@ function deathAtMs(
   return waitMs === undefined ? undefined : ended.atMs + waitMs
 }
 
-/** The time that a new leader has waited for a dead node counts towards the wait for that node's containers. */
+/**
+ * Returns `died-earlier` if a new leader has already waited a while for the dead node. That time counts towards the wait for the
+ * node's containers.
+ */
 function deathReason({ session, heardMs, member }: LivenessSignals, nowMs: number): NodeReasonCode {
   const hasWaited = member?.state === 'failed' && nowMs - Math.max(member.sinceMs, heardMs) >= lateDeathMs
   return session === 'expected' && hasWaited ? 'died-earlier' : 'died'

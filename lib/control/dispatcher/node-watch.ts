@@ -1,4 +1,7 @@
-/** Runs `evaluateNodes` during a term: schedules the checks, records the decisions and retries failed writes. */
+/**
+ * The leader's node health loop. It calls `evaluateNodes` to decide which nodes are ready, degraded or down, writes the changes
+ * to the store, and retries failed writes. A check runs when new evidence arrives or a timeout is due.
+ */
 import type { Clock } from '../../base/clock.js'
 import type { NodeState } from '../../model/nodes/node.js'
 import type { Evidence } from '../../overlay/transport/transport.js'

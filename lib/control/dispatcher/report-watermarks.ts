@@ -1,20 +1,24 @@
 /**
- * Tracks for each node the leader time up to which its tasks' failures are in the tables. Pure: all times are parameters.
+ * Tracks a watermark for each node: the time, on the leader's clock, up to which all failures of its tasks are in the store. A
+ * rollout needs it to know that a new task has survived its monitor period.
  *
  * A worker reports only changes, so silence proves nothing. One heartbeat proves nothing either: after a stall, the heartbeat's
  * timer fires before the worker sees that a task has exited. But a worker sends the next heartbeat only after it has received the
- * reply and has run for the period that the reply names. Each heartbeat therefore vouches for the time of the one before it.
- * Workers of all releases obey that period, so the leader can place two heartbeats right after the end of a monitor period.
+ * reply and has run for the interval given there. Each heartbeat therefore vouches for the time of the one before it. Workers of
+ * all releases obey that interval, so the leader can schedule two heartbeats right after the end of a monitor period.
  *
- * From level 8, a heartbeat also says which tasks the worker cannot observe. It vouches for the other tasks only up to the last ping
- * that their drivers have responded.
+ * From feature level 8, a heartbeat also lists gaps: times during which the worker could not observe a task. For the other tasks,
+ * it vouches only up to the last ping to which their drivers responded.
  */
 import { containerWaitMs } from '../../model/tasks/outliving.js'
 import { inheritedMs, noGaps, type ObservationGap, type ObservationGaps } from '../../model/tasks/reports.js'
 import type { ObservationReport } from '../../protocol/contract/peers/session.js'
 import type { StoreView } from '../../protocol/store/view.js'
 
-/** A worker reports an exit within 100 ms. Each monitor period takes this much longer. */
+/**
+ * The shortest heartbeat interval. It leaves time for a worker to report an exit, which takes up to 100 ms. Each monitor period
+ * is extended by this much.
+ */
 const quickMs = 150
 /** A worker whose heartbeat is this late was stalled or is overloaded, and gets a whole period to catch up. */
 const lateMs = 500

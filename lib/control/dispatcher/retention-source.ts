@@ -1,4 +1,7 @@
-/** Keeps the retention of all services current, and gives each worker the differences. Pure. */
+/**
+ * Tracks on the leader which containers the nodes must keep for reuse after their tasks end (each service's retention), and gives
+ * each worker the changes since its last update.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { findLevel, levelOf } from '../../model/level.js'
@@ -7,7 +10,10 @@ import type { RecordChange } from '../../protocol/store/index.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { retentionOf } from './retention.js'
 
-/** A node that has missed an older removal keeps the stopped containers, and reports them. */
+/**
+ * How many removed entries are remembered. A node that has missed an older removal keeps the stopped containers, and reports
+ * them.
+ */
 const droppedMax = 1_000
 
 export class RetentionSource {
@@ -17,7 +23,10 @@ export class RetentionSource {
   #revision = 0
   #isEnabled = false
 
-  /** Begins just before the level rises. After an upgrade and a reboot, the first assignments decide about the old containers. */
+  /**
+   * Enables retention as soon as the feature level is able to rise, before it actually has. After an upgrade and a reboot, the
+   * first assignments decide what happens to the old containers.
+   */
   begin(view: StoreView): void {
     this.#isEnabled =
       levelOf(view.cluster) >= containerReuseLevel || findLevel(view.cluster, view.nodes()).level >= containerReuseLevel
@@ -32,7 +41,10 @@ export class RetentionSource {
     return this.#revision !== before
   }
 
-  /** The function returns everything at its first call, and then what has changed. Undefined stands for nothing. */
+  /**
+   * Returns a function for one worker. Its first call returns every entry, and later calls return the changes. It returns
+   * undefined if there is nothing to send.
+   */
   reader(view: StoreView, node: string): () => RetentionUpdate | undefined {
     // A removed service's tasks stay until their node reports, so they prove a removal under an earlier leader.
     const removed = Array.from(view.sharesOfNode(node), ({ service }) => service).filter((id) => !view.service(id))

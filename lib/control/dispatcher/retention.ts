@@ -1,4 +1,8 @@
-/** Decides from the tables which containers of a service the nodes keep. Pure. */
+/**
+ * Decides on the leader which of a service's containers the nodes must keep. In Compose mode a container outlives its task, and
+ * the next task of the same slot (replica) reuses it. A container's key is derived from its spec, and identifies the tasks that
+ * may reuse it. The result lists the keys and slots that are still wanted, and is sent to the workers with their assignments.
+ */
 
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { type ContainerRetention, containerKeyOf, type RetainedSlot } from '../../model/stacks/container-reuse.js'
@@ -9,7 +13,10 @@ import { chosenReplicas } from '../../model/traffic/handover.js'
 import { slotsInUse } from '../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
 
-/** A lower number gives up on a container that only waits for its database. A higher number prolongs an outage. */
+/**
+ * How often a reused container may fail before it is replaced. A lower number would discard a container that is only waiting for
+ * its database. A higher number would prolong an outage.
+ */
 const usualFailuresMax = 3
 
 /** Undefined if the service reuses no containers. */
@@ -40,7 +47,10 @@ function keyOf(view: StoreView, { id, discards = 0 }: Service, specVersion: numb
   return `${key}.${discards}`
 }
 
-/** A service that sleeps, or has made way for a successor, has no tasks but will fill its lowest slots again. */
+/**
+ * The slots whose containers are kept. A service that is autoscaled to zero, or has made way for a successor, has no tasks but
+ * will fill its lowest slots again.
+ */
 function slotNumbersOf(view: StoreView, service: Service, { mode }: ResolvedServiceSpec): readonly number[] {
   const slots = new Set(slotsInUse(view, service))
   const count = service.autoscaled === undefined ? (chosenReplicas(service.spec) ?? mode.replicas) : 1
@@ -64,7 +74,10 @@ function hasRun(task: Task): boolean {
   return taskStateRank(task.observed) >= taskStateRank('running') && !hasFailedToStart && !hasReason(task, 'never-started')
 }
 
-/** The new container needs one of the restart attempts. Without any, the operator's next start gets it. */
+/**
+ * How many failures a reused container is allowed. One restart attempt is left for the fresh container that replaces it. Without
+ * restarts, the operator's next start gets the fresh container.
+ */
 function failuresMaxOf({ mode, restart: { attemptsMax, when } }: ResolvedServiceSpec): number {
   if (when === 'none' && mode.job === undefined) return 1
   if (attemptsMax === 0) return usualFailuresMax

@@ -1,6 +1,7 @@
 /**
- * A cluster's only manager may have returned to a VM snapshot, and then reuses task ids. From level 8, creation times tell two such
- * tasks apart. A worker without them must first drop the tasks that this manager does not know, so its new tasks wait for that. Pure.
+ * Protects against reused task ids. If a cluster's only manager is restored from a VM snapshot, it issues ids that workers may
+ * already have. From feature level 8, creation times tell two such tasks apart. An older worker must first drop the tasks that
+ * this manager does not know, so its new tasks are withheld until it has received its full task list.
  */
 
 import { levelOf } from '../../model/level.js'

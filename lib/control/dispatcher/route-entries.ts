@@ -1,4 +1,8 @@
-/** What the catalog says about routes. Only services that share a host with a changing route cost more than a look at their spec. Pure. */
+/**
+ * Builds the HTTP route fields of the catalog, which the leader sends to every node's proxy. Usually a service's routes come
+ * straight from its spec. While a route is changing, as during a rollout, the served routes are recomputed for all services that
+ * share its host.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
@@ -19,7 +23,7 @@ import type { OpenSecret } from './assignments.js'
 
 /** All keys are service ids. */
 export class RouteEntries {
-  /** The `liveVersions` of each service with routes, as last read. */
+  /** For each service with routes, the spec versions that were still in use when it was last read. */
   readonly #live = new Map<string, string>()
   /** The earlier versions that proxies must tell from the current one. */
   readonly #earlier = new Map<string, readonly EarlierVersion[]>()
@@ -70,7 +74,10 @@ export class RouteEntries {
     }
   }
 
-  /** See `CatalogTask.version`. */
+  /**
+   * The earlier spec version whose routes and ports apply to this task, if proxies must treat it differently from the current
+   * one.
+   */
   versionOf({ service, specVersion }: Task): number | undefined {
     return this.#earlier.get(service)?.find(({ taskVersions }) => taskVersions.includes(specVersion))?.version
   }

@@ -1,4 +1,8 @@
-/** Derives each node's routes, and each task's routed addresses and names, from the tables. Pure. */
+/**
+ * On a routed network, each task has its own IP address, which other nodes reach over WireGuard. Each node owns blocks of the
+ * network's subnet. The leader derives from the store each node's plan (its blocks and WireGuard peers), and each task's
+ * addresses and host name.
+ */
 
 import { parseHostPort } from '../../base/host-port.js'
 import type { Node } from '../../model/nodes/node.js'

@@ -1,4 +1,7 @@
-/** Records the task states that workers gossip, by the rules in `observed-rows`. Runs for one term. */
+/**
+ * Workers publish each task's state as a row in a gossip table. The leader watches that table during its term, and writes the new
+ * states to the store. `observed-rows` decides which rows count.
+ */
 
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
@@ -12,7 +15,10 @@ export interface RowFollowerDeps {
   readonly rows: GossipTableView<TaskStatusRow>
   readonly clock: Clock
   view(): StoreView
-  /** See `ReusedIds`. Only a session reports the state of such a task. */
+  /**
+   * True if the node may have had an earlier task with the same id. Gossip about such a task is ignored, and only the node's
+   * session reports its state.
+   */
   isDoubtful?(node: string, task: string): boolean
   /** Resolves when the updates are committed. */
   record(updates: readonly TaskObservation[]): Promise<void>

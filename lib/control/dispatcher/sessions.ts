@@ -1,4 +1,7 @@
-/** The session and liveness evidence of each node. Callers pass the time in, and `node-liveness` draws the conclusions. Pure. */
+/**
+ * The leader's table of worker sessions. A session is a node's registration with this leader. The table records when each node
+ * was last heard from, and how its connection (link) ended. `node-liveness` decides from that whether a node is down.
+ */
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import type { Evidence } from '../../overlay/transport/transport.js'

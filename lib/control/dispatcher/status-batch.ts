@@ -1,4 +1,7 @@
-/** Batches status reports into few proposals. Reports with the same key are merged while they wait. */
+/**
+ * Batches the task or node statuses that reach the leader into a few Raft proposals, so that each report does not cost a log
+ * entry of its own. One proposal is in flight at a time. Statuses with the same key are merged while they wait.
+ */
 
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'

@@ -1,4 +1,8 @@
-/** The dispatcher's state for one leader term: sessions, timers, assignments and reports. A term cannot be restarted. */
+/**
+ * Serves the workers' sessions during one leader term. It registers nodes, replies to their heartbeats, streams their task
+ * assignments, and writes their status reports to the store. The assignments also carry the catalog: the routes and reachable
+ * tasks that each node's proxy needs. A term cannot be restarted.
+ */
 
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
@@ -71,7 +75,7 @@ export interface DispatcherDeps {
   readonly time?: { now(): number } | undefined
   /** Called when a node has reported up to a time that a planner has requested. */
   readonly onReported?: (() => void) | undefined
-  /** The source of `CatalogTask.ports`. */
+  /** Watches the ports that nodes have chosen for their tasks, which go into the catalog. */
   readonly watchEndpoints?: Endpoints['watch'] | undefined
 }
 
@@ -109,7 +113,10 @@ export class DispatcherTerm {
   readonly #reported = new Set<string>()
   readonly #contacts: NodeContacts
   readonly #confirmation: LeaderConfirmation | undefined
-  /** Descriptions with a field that waits for a higher level than `level`, by node. */
+  /**
+   * By node, full descriptions with fields that could not be stored at feature level `level`. They are recorded once the level
+   * rises.
+   */
   readonly #withheld = new Map<
     string,
     { readonly session: string; readonly description: NodeDescription; readonly level: number }
@@ -242,7 +249,10 @@ export class DispatcherTerm {
     return { session, heartbeatMs, managers: this.#deps.managers() }
   }
 
-  /** Older managers would drop a newer field, and their tables would diverge. */
+  /**
+   * Strips the fields that the cluster's feature level does not support yet. Older managers would drop them, and their tables
+   * would diverge.
+   */
   #recordable(node: string, session: string, description: NodeDescription): NodeDescription {
     const level = levelOf(this.#deps.store.view().cluster)
     const { driverStatus, driverAbilities, generic, ...older } = description
@@ -287,7 +297,10 @@ export class DispatcherTerm {
     return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }), ...(wantsObservation && { observe }) }
   }
 
-  /** A heartbeat after the full list shows that the session has carried the list. */
+  /**
+   * Sends the tasks that were withheld because the worker might have older tasks with the same ids. A heartbeat after the full
+   * task list shows that the worker has received that list.
+   */
   #sendWithheld(node: string, session: string): void {
     const stream = this.#streams.get(node)
     if (stream?.session !== session || !this.#reusedIds.clear(node)) return

@@ -1,4 +1,8 @@
-/** Builds a manager's features in their order, and collects their types. */
+/**
+ * Assembles a manager's features, such as queues or volumes, in dependency order. Each feature adds RPC handlers, `offers`
+ * (objects for later features and the core) and `endings` (checks that one of its problems is resolved). The types accumulate, so
+ * a missing part fails to compile.
+ */
 
 import type { RaftRunner, RaftRunnerStatus } from '../../raft/runner/index.js'
 import type { ControlServer } from './api/control-server.js'
@@ -9,7 +13,7 @@ import type { ControllerHealth } from './controllers/health.js'
 import type { FeatureHooks, Features, ManagerFeature } from './feature.js'
 import type { ManagerOptions } from './options.js'
 
-/** What every feature gets of its manager. */
+/** The dependencies that a manager passes to every feature. */
 export interface FeatureDeps
   extends ControlDeps,
     Pick<ManagerOptions, 'cluster' | 'dial' | 'duplicates' | 'membership' | 'pool' | 'random' | 'storage'> {
@@ -32,7 +36,7 @@ export interface FeatureDeps
   readSecret(id: string): Uint8Array | undefined
 }
 
-/** A list that has a handler for every method, an ending for every topic of problems, and every hook. */
+/** A feature list with a handler for every RPC method, a resolution check for every problem topic, and every hook. */
 export type CompleteFeatures<Offers extends FeatureHooks = FeatureHooks> = Features & {
   readonly handlers: FeatureHandlers
   readonly offers: Offers

@@ -1,4 +1,7 @@
-/** What a feature adds to a manager. `features/manager-list` names the features; the core imports none of them. */
+/**
+ * The interface through which a feature, such as queues or volumes, plugs into a manager. `features/manager-list` lists the
+ * features; the core imports none of them.
+ */
 
 import type { DataFate } from '../../model/data/fates.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -16,8 +19,12 @@ import type { ResolutionCheck } from './problem-outcome.js'
 
 export interface ManagerFeature<Methods = object, Offers = object, Endings = object> {
   readonly handlers?: Methods
-  /** Each makes a controller anew for every term in which this manager leads. */
+  /**
+   * Factories for the feature's controllers (background reconcile loops). They are called each time this manager becomes the
+   * leader.
+   */
   readonly controllers?: readonly ((term: TermContext) => Controller)[]
+  /** `finders` detect the feature's problems (built-in alerts), and `endings` decide when each kind is resolved. */
   readonly problems?: { readonly finders: readonly ProblemFinder[]; readonly endings: Endings }
   /** Becomes a part of the dependencies of later features, and of `Manager.offers`. The core reads only its `FeatureHooks`. */
   readonly offers?: Offers
@@ -34,18 +41,18 @@ export interface ManagerFeature<Methods = object, Offers = object, Endings = obj
 
 /** What the core, or an earlier feature, asks of a feature. The list compiles only if each hook is offered. */
 export interface FeatureHooks {
-  /** The requests of a service's canary; known on the leader. */
+  /** The request counts of a service's canary. Only the leader has them. */
   readonly trafficOf: TrafficOf
   routeCertificates(): readonly RouteCertificate[]
-  /** True while an off-site backup waits for its turn to read the binding. */
+  /** True while an off-site backup is waiting to read the volume with this name. */
   readonly isAwaitedByBackup: (name: string) => boolean
   /** What a drain of the node with this id does to the data of these services. */
   dataFates(services: readonly Service[], node: string): Promise<readonly DataFate[]>
   /** Resolves once the engines count the volumes of this stopped service as used. Never rejects. */
   holdVolumes(service: string): Promise<void>
-  /** What `task placementReport` adds to `reason` about the task's data. */
+  /** Text about the task's volumes, which `tasks.why` appends to `reason`. */
   dataHint(task: Task, reason: string): string
-  /** The operations with which a deploy of these specs would bind their data. */
+  /** The operations with which a deploy of these specs would bind their volumes to nodes. */
   bindingsFor(specs: readonly ServiceSpec[], namespace: string): Promise<readonly Op[]>
   /** The operations that follow a write of a service, in its command. */
   opsAfterWrite(view: StoreView, namespace: string, service: string, spec: ServiceSpec): readonly Op[]
@@ -61,7 +68,7 @@ export interface Features {
   readonly endings: Record<ProblemTopic, ResolutionCheck>
 }
 
-/** What a controller gets of the term that it is made for. */
+/** What a controller receives for one term of leadership. */
 export interface TermContext {
   readonly reconciler: Pick<Reconciler, 'placementReport'>
   /** Resolves once a majority has confirmed, after this call, that this manager still leads in this term. */

@@ -25,7 +25,7 @@ export interface TermDeps extends FeatureDeps, Pick<TermContext, 'confirm'> {
   /** Nodes whose last link was refused or reset. */
   readonly dead: ReadonlySet<string>
   knownManagers(): readonly ManagerAddress[]
-  /** See `voterFloor`. */
+  /** The minimum number of voters to keep when managers stop (`voterFloor`). */
   floor(): number | undefined
   isStopping(): boolean
   /** Stops the peer with the error, so that another manager takes over. */
@@ -60,7 +60,10 @@ export class LeaderTerm {
     ])
   }
 
-  /** In the order of their start. A leader is useless without the first two, so an error of theirs stops the peer. */
+  /**
+   * The controllers, in the order in which they start. A leader is useless without the first two, so an error in either stops the
+   * peer.
+   */
   controllers(): readonly Controller[] {
     const { fail } = this.#deps
     return [

@@ -1,3 +1,4 @@
+/** The options with which a peer starts its manager. The founders are the managers that bootstrap a new cluster. */
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
@@ -50,7 +51,7 @@ export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward
   readonly raftDir: string | undefined
   /** The disk that holds `raftDir`, for simulations. */
   readonly raftFiles?: RaftRunnerOptions['files']
-  /** The store records there how far the log was applied, and the manager that it has reported a lost quorum. */
+  /** Local storage. It records how far the log has been applied, and whether this manager has reported a lost quorum. */
   readonly storage: Storage
   readonly pool: LinkPool
   /** The managers learned when joining. Used until the local tables list any. */
@@ -61,7 +62,10 @@ export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward
   readonly electionTicks: number
   /** The desired number of voters while this manager leads. Undefined means that all managers vote. */
   readonly votersWanted: number | undefined
-  /** The option `expect`. While this manager leads, it overrides the number in the cluster's record. */
+  /**
+   * The `expect` option: the expected number of managers. While this manager leads, it overrides the number in the cluster's
+   * record.
+   */
   readonly expect?: number | undefined
   readonly logger: Logger
   /** Liveness according to SWIM. If undefined, only sessions and links are used. */

@@ -1,4 +1,7 @@
-/** What the finders of problems read, and what they return. */
+/**
+ * The input and output of problem finders. A problem is a built-in alert, as listed by `skein status`. A finder is a function,
+ * supplied by a feature, that inspects the cluster's state on a manager and yields the problems that it sees.
+ */
 
 import type { DialResult } from '../../model/nodes/dials.js'
 import type { DuplicatePeer, NodeIdConflict } from '../../model/nodes/duplicates.js'
@@ -32,7 +35,7 @@ export interface ProblemContext {
   load(node: string): ReportedLoad | undefined
   /** The failed write after which the node's peer exited, if this manager has heard of one. */
   diskError?(node: string): string | undefined
-  /** A failed dial of the node, or else a good one. Undefined if its address is untried. */
+  /** A failed test connection to the node, or else a successful one. Undefined if its address has not been tested. */
   dialOf(node: string): DialResult | undefined
   /** Why a task has no node, or has not been started. Only the leader knows. */
   waitsFor(task: Task): string | undefined
@@ -68,7 +71,7 @@ export interface LastRequests {
   readonly atMs: number
 }
 
-/** What was last learnt of a service's tasks. The times are on the wall clock. */
+/** Whether a service's tasks accepted connections when they were last checked. The times are on the wall clock. */
 export type ListeningState = { readonly atMs: number } & (
   | { readonly state: 'accepted' | 'unknown' }
   | { readonly state: 'refused'; readonly why: string; readonly sinceMs: number }
@@ -76,7 +79,7 @@ export type ListeningState = { readonly atMs: number } & (
 
 export type ProblemFinder = (context: ProblemContext) => Iterable<FoundProblem>
 
-/** The first word of a problem's id. Each topic needs an ending in a feature's `problems`. */
+/** The first segment of a problem's id. For each topic, a feature must supply a resolution check in `problems.endings`. */
 export type ProblemTopic =
   | Exclude<Problem['kind'], 'unreachable'>
   | 'crashes'
@@ -112,7 +115,7 @@ export type ProblemTopic =
   | 'backupScript'
 export type ProblemId = ProblemTopic | `${ProblemTopic}/${string}`
 
-/** A problem before it is folded into its cause. */
+/** A problem as a finder reports it, before it is merged into the problem that causes it. */
 export interface FoundProblem extends Omit<Problem, 'since' | 'stale' | 'affects' | 'namespace'> {
   readonly id: ProblemId
   /** The namespace, also `default`. Absent for a problem of the cluster itself. */

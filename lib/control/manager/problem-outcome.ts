@@ -1,4 +1,7 @@
-/** What it means that a finder no longer finds a problem. Absence alone is no evidence. Pure. */
+/**
+ * Decides what became of a problem (a built-in alert) that is no longer detected. That alone does not prove a recovery: the
+ * object may have been removed, or its node may be unreachable. So the outcome is `recovered`, `closed` or `unknown`.
+ */
 
 import { isEphemeralWorker, type Node } from '../../model/nodes/node.js'
 import type { Service } from '../../model/spec/service.js'
@@ -13,7 +16,8 @@ export type ProblemOutcome =
   | { readonly is: 'unknown'; readonly why: string; readonly cause?: string | undefined }
 
 /**
- * Evaluates a problem that was listed, and is not found now. A new leader has only the webhook's notice, so an ending gets no more.
+ * Evaluates a problem that was listed but is no longer detected. It receives only the id and start time, because a new leader
+ * knows the problem only from the record of its webhook notification.
  * @param subject The problem's id after its topic.
  */
 export type ResolutionCheck = (context: ProblemContext, subject: string, sinceMs: number) => ProblemOutcome

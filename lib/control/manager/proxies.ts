@@ -9,7 +9,7 @@ import type { StoreView } from '../../protocol/store/view.js'
 /** `isUnknown`: the node gave no response, and `problem` says why. */
 export type NodeProxyResponse = ProxyResponse & { readonly node: Node; readonly isUnknown?: true }
 
-/** Two rounds of questions fit into a call's default deadline. */
+/** Short enough for two consecutive requests to fit into a call's default deadline. */
 const responseTimeoutMs = 4_000
 const textSchema = v.pipe(v.string(), v.maxLength(4_096))
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))

@@ -1,4 +1,7 @@
-/** Decides whether a stopping task still occupies its slot. Pure. */
+/**
+ * Decides whether a task that is draining its connections still occupies its slot (replica), or whether a rollout may move on
+ * without waiting for it.
+ */
 
 import type { Task } from '../../model/tasks/task.js'
 import { holdsVolumeOrHostPort } from '../../model/tasks/update-order.js'

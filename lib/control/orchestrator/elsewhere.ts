@@ -1,4 +1,4 @@
-/** A rejected task is tried on every suitable node before its restart policy may end the slot. Pure. */
+/** When a node rejects a task, every other suitable node is tried before the restart policy may give up on that replica. */
 
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'

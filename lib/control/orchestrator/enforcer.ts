@@ -1,6 +1,6 @@
 /**
  * Evicts tasks from a node that no longer meets their constraints or has too few resources for their reservations. The tasks are
- * marked rejected, and the restart policy moves them. Self-fencing tasks are shut down instead.
+ * marked rejected, and the restart policy moves them. Self-fencing tasks, which must never run twice, are shut down instead.
  * Source: SwarmKit's constraint enforcer. Here the choice of tasks is deterministic, and a changed service moves by rolling
  * update.
  */
@@ -23,7 +23,8 @@ import { isMeantToRun, isMigrating, isServing, movesWithinBudget } from './task-
 export function* planEnforcement(view: StoreView): Generator<PlanStep, void> {
   const specOf = specReader(view)
   for (const node of [...view.nodes()]) {
-    // Their replacements wait until the node confirms the stop, which needs no disk.
+    // Move unstarted tasks off a node whose disk has stalled. Their replacements wait until the node confirms the stop, which
+    // needs no disk.
     const unstarted = movableFromStalled(view, node).map(({ handle }) => handle)
     if (unstarted.length > 0) yield { ops: [{ op: 'tasks.desire', tasks: unstarted, desired: 'shutdown' }], wakeAtMs: undefined }
     if (node.state !== 'ready' || node.availability !== 'active') continue

@@ -1,6 +1,7 @@
 /**
- * Computes when a self-fencing task on an unreachable node has certainly stopped. The node must have been silent for
- * `selfFenceAfterMs`, plus the stop grace period, plus margins for clock drift and the kill. Pure.
+ * A self-fencing task stops by itself when its node loses contact with the managers. The leader computes here when such a task
+ * has certainly stopped, so that its replacement can start safely. The node must have been silent for `selfFenceAfterMs`, plus
+ * the stop grace period, plus margins for clock drift and the kill.
  */
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import type { NodeReports } from '../../model/tasks/reports.js'

@@ -1,4 +1,8 @@
-/** Turns the decisions about a service's slots into changes to their tasks. Pure. */
+/**
+ * The last step of planning a service: turns the decisions about each slot into tasks to create, start, stop or remove. A slot is
+ * one replica, and gets a new task for each attempt. A task that must wait, for a restart delay or for its predecessor to stop,
+ * is created with the desired state `ready` and set to `running` later.
+ */
 
 import { earlier } from '../../base/clock.js'
 import { isTerminal, type Task, wasDisplaced } from '../../model/tasks/task.js'
@@ -105,14 +109,20 @@ export class SlotFiller {
   }
 }
 
-/** The delay after a rejection only paces the attempts to prepare. Once one has worked, for example a pull, its task starts. */
+/**
+ * The delay after a rejection only spaces out the attempts to prepare a task. Once one succeeds, for example by pulling the
+ * image, the task starts at once.
+ */
 function hasOvercomeRejection(view: StoreView, task: Task, before: Task | undefined): boolean {
   if (task.observed !== 'ready' || before?.observed !== 'rejected' || wasDisplaced(before)) return false
   const restart = view.spec(task.service, task.specVersion)?.restart
   return restart !== undefined && !isQuarantined(task, restart)
 }
 
-/** A start time cannot be changed, so a quarantine ends early by replacing the waiting task. Returns the replacement's start time. */
+/**
+ * Returns an earlier start time for a quarantined task (one that is suspected of crashing its nodes), if the quarantine can end.
+ * A task's start time cannot be changed, so the caller replaces the task.
+ */
 export function startAfterQuarantine(view: StoreView, slot: Slot, task: Task, nowMs: number): number | undefined {
   const restart = view.spec(task.service, task.specVersion)?.restart
   const delayMs = restart && delayAfterQuarantineMs(view, slot.tasks, task, restart)

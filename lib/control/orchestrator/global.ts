@@ -70,7 +70,10 @@ function nodesFor(view: StoreView, spec: ResolvedServiceSpec): readonly string[]
     .map(({ id }) => id)
 }
 
-/** A paused or down node keeps its slot. A drained node keeps a lingering task, and finished work, which must not run again. */
+/**
+ * Whether an unavailable node keeps its slot. A paused or down node does. A drained node keeps it only for a task that may stay
+ * during the drain, or for finished work, which must not run again.
+ */
 function keepsSlot(view: StoreView, node: Node | undefined, { occupancy }: SlotState): boolean {
   if (node === undefined || isInService(node)) return false
   if (occupancy.state === 'filled' && isLingering(view, occupancy.task)) return true

@@ -1,9 +1,12 @@
 /**
- * orchestrator: turns desired state into tasks. Each planner is pure and reads the whole view. Once a plan is applied, planning
- * again yields nothing. reconciler.ts is the loop that executes plans, and the only file with timers and promises.
+ * The orchestrator runs on the leader and turns service specs into tasks: it scales, restarts, updates, evicts and cleans up.
+ * Each planner is a pure function from the stored state to a list of operations. Once a plan is applied, planning again yields
+ * nothing. `reconciler.ts` is the loop that executes the plans, and the only file with timers and promises.
+ *
+ * Source: Docker Swarm's orchestrators, restart supervisor, enforcer and reaper, as functions instead of loops with timers in
+ * memory.
  *
  * May import: base, model, store (the view), scheduler. Must never know: links to nodes, drivers.
- * Source: Docker Swarm's orchestrators, restart supervisor, enforcer and reaper, as functions instead of loops with timers in memory.
  * @module
  */
 export { decideCount, type ScalingHistory } from './autoscale/decide.js'

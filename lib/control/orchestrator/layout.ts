@@ -1,4 +1,7 @@
-/** Decides which slots a service has: one per replica, or one per suitable node. Pure. */
+/**
+ * Decides which slots (numbered replicas) a service has: one per replica, or one per suitable node for a global service. Resting
+ * slots run steadily and need no attention. They are only counted, which keeps planning cheap for a large service.
+ */
 
 import { levelOf } from '../../model/level.js'
 import type { Task } from '../../model/tasks/task.js'
@@ -63,7 +66,10 @@ export function* fullLayoutOf(context: RolloutContext): Generator<PlanStep, Slot
   return { slotStates, resting: noneResting, surplus, undecidedUntilMs }
 }
 
-/** Yields the kept slots and as many free slots as are missing, by number: parked slots, and then the lowest. `all` is sorted. */
+/**
+ * Yields the kept slots and as many new ones as are missing, sorted by number. Parked slots, which kept their data after a
+ * scale-down, are reused first, and then the lowest free numbers. `all` must be sorted.
+ */
 function* withNewSlots(
   { service, spec }: RolloutContext,
   slotStates: readonly SlotState[],

@@ -28,8 +28,8 @@ export function newTry(view: StoreView, service: string): readonly Op[] {
 }
 
 /**
- * Like `newTry`, but a deploy or update also continues a rollout that a failure has paused. A change of only labels or replicas
- * does not.
+ * Like `retryFailedOps`, but a deploy or update also continues a rollout that a failure has paused. A change of only labels or
+ * replicas does not.
  * @param spec The spec that is written. Default: the current spec again.
  */
 export function newDeploy(view: StoreView, service: string, spec?: ServiceSpec): readonly Op[] {

@@ -60,7 +60,7 @@ function deathsInARow(view: StoreView, tasks: readonly Task[], last: Task): read
 function endedInDelay(tasks: readonly Task[], task: Task): boolean {
   const next = tasks.find(({ generation }) => generation > task.generation)
   if (next === undefined || next.createdAtMs >= (task.startAfterMs ?? 0)) return false
-  // A new spec version ignores the delay and may fix the task, so it starts a new row.
+  // A new spec version ignores the delay and may fix the task, so it starts a new series of deaths.
   return next.specVersion === task.specVersion
 }
 

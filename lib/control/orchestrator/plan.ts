@@ -1,4 +1,7 @@
-/** The result types of planners, and helpers that build compact operations. */
+/**
+ * Types and helpers for the orchestrator's planners. A planner is a pure generator that reads the cluster state (the view), and
+ * yields the store operations that bring it closer to the desired state.
+ */
 
 import { isTerminal, type Task } from '../../model/tasks/task.js'
 import type { Op } from '../../protocol/store/command.js'

@@ -1,4 +1,7 @@
-/** Compares a task's template with the current template of its service. Pure. */
+/**
+ * Decides whether two versions of a service run the same "program", that is, have the same task template. A `good` version is an
+ * earlier one that is recorded as having worked.
+ */
 
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { haveSameProgram } from '../../model/spec/spec-change.js'

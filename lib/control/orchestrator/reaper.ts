@@ -92,7 +92,7 @@ function forgettable(view: StoreView, { tasks }: Slot, { restart }: ResolvedServ
   let attempts = restart.attemptsMax
   const endedMs = retained.filter((task) => isTerminal(task.observed)).map((task) => task.observedAtMs)
   const newestMs = endedMs.reduce((newest, atMs) => Math.max(newest, atMs), 0)
-  // Without this task, a later attempt would recreate a folder that has vanished.
+  // Keep the last task that read a host folder. Without its record, a later attempt would recreate the folder if it had vanished.
   const reader = retained.findLast((task) => foldersReadBy(view, task).length > 0)
   const runs = runsToKeep(view, retained)
   for (const task of ended) {
@@ -141,7 +141,8 @@ function planOrphans(view: StoreView, id: string, nowMs: number, silence: NodeSi
   if (nowMs < dueMs) return { ops: [], wakeAtMs: earlier(dueMs, undefined) }
   const missingMs = missedForMs - silence(id)
   if (missingMs > 0) return { ops: [], wakeAtMs: nowMs + missingMs }
-  // A self-fencing task is orphaned only after its fence has expired on this leader's monotonic clock.
+  // A self-fencing task, which stops by itself when its node loses contact, is orphaned only once it has certainly stopped, by
+  // this leader's monotonic clock.
   const fencedInMsOf = (task: Task): number => fencedInMs(view, task, silence)
   const over = tasks.filter((task) => fencedInMsOf(task) === 0)
   const leftMs = tasks.reduce((most, task) => Math.max(most, fencedInMsOf(task)), 0)

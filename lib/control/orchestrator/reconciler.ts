@@ -1,6 +1,10 @@
 /**
- * The leader's control loop: wake, plan, submit, sleep. Planners are stateless, so a new leader simply starts a new loop.
- * The loop keeps only the latest placement reports, which are never written to the log.
+ * The leader's control loop. After every change to the store, it runs the planners in order: pure functions that compare the
+ * desired state with the tasks, and return operations. It submits those through Raft, then sleeps until the next change or
+ * deadline.
+ *
+ * Planners are stateless, so a new leader simply starts a new loop. The loop keeps only the latest reports of why tasks could not
+ * be placed, which are never written to the log.
  */
 
 import { assert } from '../../base/assert.js'
@@ -40,9 +44,9 @@ export interface ReconcilerDeps {
   readonly time: { now(): number }
   /** How long each node has been out of contact. Default: `noSilence`. */
   readonly silence?: NodeSilence
-  /** The requests of canaries. `onChange` must also report a change of these counts. */
+  /** The request counts of canaries. `onChange` must also fire when these change. */
   readonly traffic?: TrafficOf
-  /** True for a binding whose next scheduled snapshot has to wait for an off-site backup. */
+  /** True for a volume whose next scheduled snapshot has to wait for an off-site backup. */
   readonly isAwaitedByBackup?: (name: string) => boolean
   /**
    * Resolves when the tables include everything that this or an earlier leader decided before the call. Planning waits for that.

@@ -1,6 +1,7 @@
 /**
- * Plans replicated and global services. One pure function handles scaling, restarts, lost nodes, rollouts and drains, because
- * they all act on the same slots.
+ * Plans the tasks of replicated and global services on the leader. One pure function handles scaling, restarts, lost nodes,
+ * rollouts and drains, because they all act on the same slots (numbered replicas). It decides which slots exist (`layoutOf`),
+ * then which tasks to replace (`steer`), and finally which tasks to create or stop (`SlotFiller`).
  * Source: SwarmKit's replicated orchestrator.
  */
 
@@ -66,7 +67,10 @@ export function* planServices(
   }
 }
 
-/** Records that a task template has passed its dependencies, so that a later migration blocks neither its restarts nor its runs. */
+/**
+ * Records that the service's `dependsOn` conditions were met for this task template, so that a later migration blocks neither its
+ * restarts nor its runs.
+ */
 function* planPassing(view: StoreView, id: string): Generator<PlanStep, void> {
   const service = view.service(id)
   if (!service?.spec.dependsOn?.length || service.hasPassed || service.stopped || levelOf(view.cluster) < migrationStepsLevel)

@@ -58,8 +58,9 @@ export function restartDecisionAfter(
 }
 
 /**
- * True if a drain, a label change or the end of its peer took the task off its node. That is not a failure, so no policy ends the
- * slot. A task that fenced itself does not count as moved and gets the restart delay.
+ * True if a drain, a label change or the exit of its peer took the task off its node. That is not a failure, so the restart
+ * policy never gives up because of it. A task that stopped itself after losing contact (self-fencing) does not count as moved,
+ * and gets the restart delay.
  */
 function wasMoved(last: Task): boolean {
   return !isTerminal(last.observed) || wasDisplaced(last) || endedByNodeDeathOrStop(last)
@@ -121,8 +122,8 @@ function endedSince({ version, updatedAtMs }: Service, task: Task): boolean {
 }
 
 /**
- * The task's start time, if still in the future. Its replacement inherits that time, so losing a node does not skip a delay.
- * A task that was let start early, after a failed pull had worked at last, has no delay left.
+ * The task's start time, if still in the future. Its replacement inherits that time, so losing a node does not skip a delay. A
+ * task that was started early, because a failing pull finally succeeded, has no delay left.
  */
 function stillAhead({ desired, startAfterMs }: Task, nowMs: number): number | undefined {
   return desired !== 'running' && startAfterMs !== undefined && startAfterMs > nowMs ? startAfterMs : undefined

@@ -1,4 +1,7 @@
-/** Gives a route or port to the service that waits for it, once that service works. Pure. */
+/**
+ * Completes the handover of a route or published port (an address) from one service to another. The leader switches it once the
+ * new service is ready to serve.
+ */
 import { isFailing } from '../../model/spec/health.js'
 import type { Service } from '../../model/spec/service.js'
 import { haveSameProgram } from '../../model/spec/spec-change.js'
@@ -26,7 +29,8 @@ export function* planRouteSwitches(view: StoreView): Generator<PlanStep, void> {
 function needsProof(view: StoreView, service: Service, { address, owner }: PendingSwitch): boolean {
   // The owner cannot take back an address that it no longer declares.
   if (service.served?.waiting?.some((each) => each.address === address && each.from === address)) return true
-  // Only a release waits for a split path. Any other caller expects the path to have moved once the tasks are ready.
+  // The new service takes over only part of the owner's paths. That waits for the monitor period only within a stack deploy. Any
+  // other caller expects the path to have moved once the tasks are ready.
   const stack = service.spec.labels?.[stackLabel]
   if (stack === undefined || owner.namespace !== service.namespace) return false
   const { run } = view.releasesOf({ stack, ...inNamespace(service.namespace) }).findLast((each) => each.run) ?? {}

@@ -1,4 +1,7 @@
-/** Works out for each service what further nodes would have to offer, and records each change. Pure. */
+/**
+ * Computes each service's shortage: the nodes, CPUs and memory that would have to be added for its pending tasks to be scheduled.
+ * The leader stores it in the service's record whenever it changes.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { levelOf } from '../../model/level.js'
 import { amountOf } from '../../model/nodes/generic.js'

@@ -1,5 +1,5 @@
 /**
- * Chooses the slots to keep in a scale-down. Pure.
+ * Chooses which slots (replicas) to keep when a service is scaled down.
  * Source: SwarmKit's replicated/slot.go, and the preference of Kubernetes' ReplicaSets for old pods.
  */
 
@@ -33,8 +33,8 @@ export interface RetainedSlots {
 }
 
 /**
- * Returns the slots to keep, sorted by number. The slots that are missed least go first, and among equals those on the most crowded
- * nodes, with the highest numbers. With `binpack`, the nodes with the fewest slots are emptied first.
+ * Returns the slots to keep, sorted by number. The least valuable slots are removed first, and among equals those on the most
+ * crowded nodes, with the highest numbers. With `binpack`, the nodes with the fewest slots are emptied first.
  * @param taken The occupied slots, sorted by number.
  */
 export function* retainedSlotsOf(context: RolloutContext, taken: readonly SlotState[]): Generator<PlanStep, RetainedSlots> {
@@ -46,7 +46,8 @@ export function* retainedSlotsOf(context: RolloutContext, taken: readonly SlotSt
   if (wait !== undefined) return { slotStates: taken, undecidedUntilMs: wait.untilMs }
   const { ranked, placedCount } = yield* inOrderOfKeeping(context, taken)
   const retained = ranked.slice(0, replicas)
-  // Without its slot, a stop-first trial would begin again in the place of a good task, and on that task's data.
+  // Keep the slot that is trying a stop-first update. Otherwise the new version would be tried again in place of a good task, and
+  // on that task's data.
   const trial = ranked.find((slotState) => holdsTrial(context, slotState))
   if (trial !== undefined && !retained.includes(trial)) {
     if (replicas > Math.max(1, context.policy.minRunning)) retained[replicas - 1] = trial
@@ -94,7 +95,10 @@ function isLate({ service, reports }: TaskRanking, node: string | undefined): bo
   return awaitsReport(reports, { node }, scaledAtMs(service) - 1, 1)
 }
 
-/** An operator's scale gives data up for good, so a passing trial or job must not choose which. */
+/**
+ * True if the removed slots lose their data permanently, as in a manual scale-down. Temporary states, such as a trial or a
+ * running job, must then not influence the choice.
+ */
 function givesUpData({ service, spec }: TaskRanking): boolean {
   return service.autoscaled === undefined && hasSlotData(service, spec)
 }

@@ -8,7 +8,7 @@ import { occupancyOf } from './slots.js'
 /** The final task of a slot. */
 export interface SlotEnd {
   readonly task: Task
-  /** `finished`: the task completed and need not run again. `exhaustedTask`: the restart policy allows no more attempts. */
+  /** `finished`: the task completed and need not run again. `exhausted`: the restart policy allows no more attempts. */
   readonly kind: 'finished' | 'exhausted'
   /** A human-readable reason, such as `3 of 3 restarts used up`. */
   readonly reason: string

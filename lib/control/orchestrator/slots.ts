@@ -1,4 +1,7 @@
-/** Groups a service's tasks by slot and determines what each slot needs. Source: Swarm's slots. */
+/**
+ * Groups a service's tasks by slot and determines what each slot needs. As in Docker Swarm, a slot is the stable identity of one
+ * replica, such as `web.2`, and each task is one attempt to run it.
+ */
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { isTerminal, type Task, taskStateRank } from '../../model/tasks/task.js'
 import type { StoreView } from '../../protocol/store/view.js'

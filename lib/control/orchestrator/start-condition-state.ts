@@ -1,4 +1,7 @@
-/** Whether a version's first task may start. `start-conditions` and the pre-deploy job decide it. */
+/**
+ * A start gate says whether a new version's first task may start, or must wait for the service's dependencies or its pre-deploy
+ * task. `start-conditions.ts` computes it.
+ */
 import type { Task } from '../../model/tasks/task.js'
 import type { Op } from '../../protocol/store/command.js'
 

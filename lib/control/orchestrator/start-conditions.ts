@@ -1,6 +1,7 @@
 /**
- * The start gate holds back a version's first task until the service's dependencies are ready and its pre-deploy task has succeeded.
- * Once the version has a task, the gate stays open: restarts and scaling never wait for another service. Pure.
+ * Implements `dependsOn`. The start gate holds back a version's first task until the service's dependencies are ready and its
+ * pre-deploy task has succeeded. Once the version has a task, the gate stays open: restarts and scaling never wait for another
+ * service. A migration here is a dependency that must run to completion (`service_completed_successfully`).
  */
 
 import { waitsForData } from '../../model/data/volume.js'
@@ -46,7 +47,10 @@ export function startGateOf(view: StoreView, service: Service, spec: ResolvedSer
   return { state: 'wait', reason, untilMs: migration.untilMs, previousRunOf: name }
 }
 
-/** A service that is started waits for its servers again, and for a migration that is about to run. */
+/**
+ * The gate of a service that is started after a stop. It waits again for its long-running dependencies, and for a migration that
+ * is about to run.
+ */
 export function resumeGate(view: StoreView, service: Service, seen: Seen): StartGate {
   const gates = (service.spec.dependsOn ?? []).map(resolveDependency).map(({ service: name, condition, required }): StartGate => {
     const other = view.serviceByName(name, service.namespace)
@@ -55,13 +59,16 @@ export function resumeGate(view: StoreView, service: Service, seen: Seen): Start
     if (isMigration && service.hasPassed && isAbandoned(view, other)) return open
     const gate = conditionGate(view, other, condition, seen)
     if (gate.state !== 'failed') return gate.state === 'open' || gate.canaryOf ? open : { ...gate, blockedBy: [name] }
-    // The service ran beside the failed migration before it was stopped.
+    // A failed migration does not block the start, because the service ran despite it before it was stopped.
     return isMigration || !required ? open : { ...gate, blockedBy: [name] }
   })
   return gates.find(({ state }) => state !== 'open') ?? open
 }
 
-/** The migration's release was cancelled or has failed. The earlier version has run beside it, and must not wait if it hangs. */
+/**
+ * True if the stack deploy that began the migration was cancelled or has failed. The service's earlier version has run alongside
+ * it, and must not wait if it hangs.
+ */
 function isAbandoned(view: StoreView, { spec, namespace, restartedVersion, specVersion }: Service): boolean {
   const stack = spec.labels?.[stackLabel]
   const run = stack === undefined ? undefined : view.releasesOf({ stack, ...inNamespace(namespace) }).at(-1)?.run
@@ -107,8 +114,9 @@ function dependenciesGate(view: StoreView, service: Service, spec: ResolvedServi
 }
 
 /**
- * A template that has passed never waits for a migration again, and the restart of a running service waits for nothing. Each run
- * of a job, and a service that was down, still wait for the servers that they need.
+ * Whether a dependency that was met once can be skipped from now on. A migration is never awaited again, and the restart of a
+ * running service waits for nothing. Each run of a job, and a service that was down, still wait for their long-running
+ * dependencies.
  */
 function isPassedForGood(view: StoreView, service: Service, { service: name, condition }: Required<Dependency>): boolean {
   if (service.spec.mode?.job === undefined && view.runningOfService(service.id).size > 0) return true

@@ -39,7 +39,10 @@ export function* planCancelled(
   yield { ops: changes.ops(service.id, service.specVersion), wakeAtMs: undefined }
 }
 
-/** Ends the wait of a start. From then on the usual rules choose the version of each slot. */
+/**
+ * Clears a started service's `starting` flag once its dependencies are ready. From then on the usual rules choose the version of
+ * each slot.
+ */
 export function* planStarted(view: StoreView, id: string): Generator<PlanStep, void> {
   const service = view.service(id)
   const spec = service?.starting && !service.stopped ? view.spec(id, service.specVersion) : undefined

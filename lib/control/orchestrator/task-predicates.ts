@@ -50,7 +50,7 @@ export function lostItsNode(view: StoreView, task: Task): boolean {
   return isTerminal(task.observed) ? endedByNodeDeathOrStop(task) : nodeIsGone(view, task)
 }
 
-/** A task, or a share of tasks. */
+/** A task, or a share: all of a service's tasks with one version on one node. */
 export type PlacedTask = Pick<Task, 'service' | 'specVersion' | 'node'>
 
 /** True if the task runs and is not being stopped. */
@@ -59,9 +59,9 @@ export function isServing({ observed, desired }: Task): boolean {
 }
 
 /**
- * True for a task that stays on a node whose drain is paced. Within the drain's time, a replica stays until its successor takes
- * over, and the task of a job until it ends. A migration has no such limit. The task of a global service outlasts all of them,
- * because it may serve them.
+ * True for a task that may stay on a draining node for now. Until the drain times out, a replica stays until its successor takes
+ * over, and a job's task until it ends. A migration has no such limit. A global service's task outlasts all of them, because they
+ * may depend on it.
  */
 export function isLingering(view: StoreView, task: Task): boolean {
   const node = view.node(task.node ?? '')
@@ -94,7 +94,10 @@ export function leavesAtShutdown(view: StoreView, task: PlacedTask): boolean {
   return mounts.every(({ type, readOnly }) => type === 'tmpfs' || readOnly === true)
 }
 
-/** True if a running task has to move by a replacement: its node is drained, shuts down, or no longer suits a service with a budget. */
+/**
+ * True if a running task must be replaced on another node, because its node is draining or shutting down, or no longer suits a
+ * service that sets `availability`.
+ */
 export function mustLeave(view: StoreView, task: PlacedTask): boolean {
   if (leavesAtShutdown(view, task)) return true
   const node = view.node(task.node ?? '')

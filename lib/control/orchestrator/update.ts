@@ -1,8 +1,10 @@
 /**
- * Decides which tasks are outdated, and chooses the next step of an update below level 3. `rollout/` does that from level 3 on.
- * Running slots are replaced one at a time, stop-first, once all earlier replacements
- * run. Slots that find no node within `searchMs` of losing theirs do not block the update. The first replacements are monitored
- * before more follow. Slots that are not running are replaced at once. Progress is derived from the tasks alone.
+ * `TaskFreshness` decides which of a service's tasks are outdated.
+ *
+ * `nextReplacements` is the update algorithm below feature level 3; `rollout/` takes over from that level on. Running slots
+ * (replicas) are replaced one at a time, stop-first, once all earlier replacements run. Slots that find no node within `searchMs`
+ * of losing theirs do not block the update. The first replacements are monitored before more follow. Slots that are not running
+ * are replaced at once. Progress is derived from the tasks alone.
  */
 
 import { earlier } from '../../base/clock.js'
@@ -67,7 +69,10 @@ export class TaskFreshness {
     this.#rules = spec.mode.isGlobal || spec.mode.job !== undefined ? [] : rulesForStaying(view, spec)
   }
 
-  /** The rule of affinity for which a task has to move. A follower stays where it is while the other service runs nowhere. */
+  /**
+   * The affinity rule that forces a task to move, if any. A task with `placement.with` stays where it is while the other service
+   * runs nowhere.
+   */
   brokenRule({ node, specVersion, observed }: PlacedTask & Partial<Pick<Task, 'observed'>>): ResolvedAffinityRule | undefined {
     if (node === undefined || (observed !== undefined && isTerminal(observed))) return undefined
     const isLeftAlone = ({ service, nodes }: ResolvedAffinityRule): boolean =>
@@ -151,7 +156,7 @@ export class TaskFreshness {
   }
 }
 
-/** True if the task matches its service's current spec (see Freshness.isCurrent). False if the service is gone. */
+/** True if the task matches its service's current spec (see `TaskFreshness.isCurrent`). False if the service is gone. */
 export function isCurrent(view: StoreView, task: Task): boolean {
   return freshnessOf(view, task.service)?.isCurrent(task) ?? false
 }

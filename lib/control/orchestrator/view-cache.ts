@@ -1,6 +1,9 @@
 import type { StoreView } from '../../protocol/store/view.js'
 
-/** Keeps the last result until the tables change. It serves values that are needed for each task of a service in turn. */
+/**
+ * Caches one computed value until the store or the key changes. It suits values that are needed for each task of a service in
+ * turn.
+ */
 export class ViewCache<Value> {
   readonly #latest = new WeakMap<StoreView, { readonly version: number; readonly key: string; readonly value: Value }>()
 

@@ -1,4 +1,7 @@
-/** Explains why a task is held in desired state `ready`. Pure. */
+/**
+ * Builds the texts that explain why a task is waiting, as shown by `skein task why`: for example for a restart delay, its
+ * predecessor, or the node that has its data.
+ */
 
 import { describeData, waitsForData } from '../../model/data/volume.js'
 import { instantReports } from '../../model/tasks/reports.js'
@@ -75,7 +78,10 @@ function scaleDownText(view: StoreView, task: Task, silence: NodeSilence, nowMs:
   return wait && `the scale-down ${wait.reason}`
 }
 
-/** Why a pending task that waits for its unbound data gets no node. The scheduler has no report on it. */
+/**
+ * Why a pending task is waiting for the node that has its data, where no volume binding ties it to that node. The scheduler has
+ * no report on such a task.
+ */
 export function parkedText(view: StoreView, task: Task): string | undefined {
   const giver = volumeGiverOf(view, task)
   const last = giver?.node ?? ''

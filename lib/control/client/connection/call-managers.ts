@@ -1,3 +1,7 @@
+/**
+ * Sends a one-off request to a cluster that is known only by a list of addresses. The addresses are retried with backoff until a
+ * manager accepts the request or the timeout expires.
+ */
 import { abortable } from '../../../base/async/abort.js'
 import { backoffMs } from '../../../base/backoff.js'
 import type { Clock } from '../../../base/clock.js'
@@ -12,7 +16,7 @@ export interface CallManagersOptions {
   readonly pool: LinkPool
   /** The caller's node id, if any. ERR_SKEIN_REMOVED for a different id only rules out the dialled address. */
   readonly node?: string
-  /** `host:port`, at least one; seeds are looked up anew before every round. */
+  /** At least one `host:port`. A `SeedResolver` resolves its names again before each pass over the addresses. */
   readonly addresses: readonly string[] | SeedResolver
   /** The name of the request, for error messages. */
   readonly what: string
@@ -47,7 +51,7 @@ function isOwnRejection(node: string | undefined, error: unknown): boolean {
   return node !== undefined && isSkeinError(error, 'ERR_SKEIN_REMOVED') && !isRejectionOf(node, error)
 }
 
-/** True for a transient error. Here that includes a failed precondition, such as a cluster that is still being founded. */
+/** True for a transient error. Here that includes a failed precondition, such as a cluster that is still bootstrapping. */
 export function mayPass(error: unknown): boolean {
   return retryClassOf(error) !== undefined || isSkeinError(error, 'ERR_SKEIN_PRECONDITION')
 }

@@ -12,9 +12,15 @@ import {
   type UnaryMethod,
 } from '../../../protocol/contract/control.js'
 
-/** More would add no throughput, and each turn of the event loop would take longer. A link takes 1,024 calls and streams. */
+/**
+ * The most calls in flight. More would add no throughput, and each turn of the event loop would take longer. One connection
+ * allows 1,024 calls and streams.
+ */
 const atOnceMax = 900
-/** A burst starts with this many calls. Managers with a sixteenth of a core still renew leases behind them. */
+/**
+ * The initial limit of calls in flight. With this many, even a manager with a sixteenth of a CPU core still handles lease
+ * renewals.
+ */
 const atOnceMin = 128
 /** A slower response means that the call has queued in the cluster. */
 const promptMs = 1_000
@@ -22,8 +28,9 @@ const promptMs = 1_000
 const waitingMax = 100_000
 
 /**
- * Lets the excess of an app's calls on keys and machines wait in order. A turn of the event loop then handles a bounded number
- * of calls, so heartbeats and renewals stay on time however many calls the app makes.
+ * Client-side backpressure for an app's key-value, queue and state machine calls. Calls above the concurrency limit wait in
+ * order. A turn of the event loop then handles a bounded number of calls, so heartbeats and lease renewals stay on time however
+ * many calls the app makes.
  *
  * As in TCP's slow start, the number of calls in flight doubles with each round trip while the cluster keeps up.
  */
@@ -76,7 +83,8 @@ export class CallQueue implements ControlCaller {
         cancel()
         unlisten?.()
         const sentMs = clock.now()
-        // Only puts with equal deadlines share a call, so the rest is rounded down to a tenth of the deadline.
+        // Only puts with equal deadlines are batched into one call, so the remaining time is rounded down to tenths of the
+        // deadline.
         const restMs = Number.isFinite(deadlineMs)
           ? (Math.floor((10 * (endMs - sentMs)) / deadlineMs) * deadlineMs) / 10
           : deadlineMs
@@ -96,7 +104,7 @@ function busy(method: UnaryMethod, reason: string): SkeinError {
   return new SkeinError('ERR_SKEIN_BUSY', `${method} was not sent: ${reason}; make fewer calls at once`, { limit: 'calls' })
 }
 
-/** The app may reuse a buffer as soon as its call has begun. */
+/** Copies the parameters of a queued call, because the app may reuse a buffer as soon as it has made the call. */
 function withOwnBytes<Value>(value: Value): Value {
   if (typeof value !== 'object' || value === null) return value
   if (value instanceof Uint8Array) return Buffer.from(value) as Value

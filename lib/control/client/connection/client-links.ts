@@ -1,3 +1,8 @@
+/**
+ * Connects a client, which is a program outside the cluster, to a manager. It tries each known address in turn until it has a
+ * link (an authenticated connection). The client's URL holds the addresses and one credential: a join token, which is first
+ * exchanged for a certificate, an access key, or a ready-made certificate and private key (a key string).
+ */
 import { abortable } from '../../../base/async/abort.js'
 import type { Clock } from '../../../base/clock.js'
 import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
@@ -25,15 +30,18 @@ import { SeedResolver } from './seeds.js'
 
 /** The dial timeout per address in the first and second pass. Setting up a link takes about five round trips. */
 const [promptMs, patientMs] = [2_000, 10_000]
-/** Several heartbeats, with which a follower learns what is committed. */
+/** How long to wait for a lagging manager. This covers several Raft heartbeats, which tell a follower what is committed. */
 const catchUpMs = 500
-/** A manager refuses a good access key in these ways while it lacks the key's record, or a certificate from a new root. */
+/**
+ * The errors with which a lagging manager rejects a valid access key, while it lacks the key's record or a certificate from a new
+ * root CA.
+ */
 const ofLaggingManager = ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_BAD_CERTIFICATE'] as const
-/** A peer cannot exchange a token before it is a manager and has its tables. */
+/** The errors of a peer that cannot exchange a token yet, because it is not a manager or has not loaded the cluster state. */
 const ofStartingManager = ['ERR_SKEIN_NOT_LEADER', 'ERR_SKEIN_PRECONDITION'] as const
 /** Beyond this many addresses, suggestions from workers are ignored. A worker's key may be compromised. */
 const knownMax = 32
-/** A manager that joined more recently than this may be unknown to a client that discovers managers. */
+/** How often `discoverManagers` refreshes the managers' addresses. */
 const discoverEveryMs = 3_000
 
 /** The addresses and credentials parsed from a client's URL. */
@@ -71,7 +79,7 @@ export class ClientLinks implements ManagersInReach {
   #current: Link | undefined
   #dialing: Promise<Link> | undefined
   #cursor = 0
-  /** Why the access key has ended. That is final, so no manager is asked again. */
+  /** The error for a revoked or expired access key. It is permanent, so no manager is asked again. */
   #ended: unknown
 
   /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING */
@@ -133,7 +141,7 @@ export class ClientLinks implements ManagersInReach {
       .map((address) => ({ address }))
   }
 
-  /** The addresses of the URL and the discovered ones. None if each dial costs a login. */
+  /** The other addresses at which to look for the leader: the URL's and the discovered ones. Empty if each dial costs a login. */
   async candidates({ dialledAt }: Link): Promise<readonly string[]> {
     if (this.#loginMs > 0) return []
     return [...new Set([...(await this.#seeds.list()), ...this.#discovered])].filter((address) => address !== dialledAt)
@@ -171,13 +179,13 @@ export class ClientLinks implements ManagersInReach {
     }
   }
 
-  /** Takes the key and the addresses of a URL that has changed. */
+  /** Rereads the URL, and adopts its credentials and addresses if it has changed. */
   async #renew(): Promise<void> {
     const url = await invokeCallback('reread', () => this.#reread?.()).catch(() => undefined) // the peer is away, and other managers may accept the last key
     if (url === undefined || url === this.#url) return
     if (typeof url !== 'string') return warnAbout('reread', `returned ${kindOf(url)}; expected a URL as a string`)
     const next = targetOf(url, this.#clock)
-    // The pool holds the first credentials.
+    // The pool refers to the original credentials object, so update that in place.
     const { credentials } = this.#target
     credentials.replace(next.credentials.state)
     this.#url = url

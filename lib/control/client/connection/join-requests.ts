@@ -1,3 +1,7 @@
+/**
+ * The requesting side of joining a cluster: a new node asks a manager to admit it, or a client asks for a certificate. A join
+ * token holds a secret, and the digest of the cluster's root CA certificate, by which the caller verifies the manager.
+ */
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import type { Random } from '../../../base/random.js'
@@ -65,7 +69,7 @@ async function retryUntilFree({ keys, root: _, request, ...options }: JoinAttemp
   const { publicKey } = keys
   const { clock } = options
   const beganMs = clock.now()
-  /** The leader's latest response, if that response was that the name's holder is silent but not yet down. */
+  /** The leader's latest response, if it was that the node with this name is unresponsive but not yet marked down. */
   let silence: SkeinError | undefined
   /** Rotates through the managers that a worker suggests, because some may be down. */
   let cursor = 0

@@ -1,4 +1,7 @@
-/** Finds out whether a client's calls would be faster on the leader than through its follower. */
+/**
+ * A follower forwards a client's calls to the leader, which adds a network hop. After several slow calls, the client measures
+ * both paths to find out whether a direct connection to the leader is faster.
+ */
 import type { Clock } from '../../../base/clock.js'
 import type { Link } from '../../../overlay/transport/index.js'
 import { wireNameOf } from '../../../protocol/contract/authorize.js'
@@ -7,7 +10,7 @@ import { statusOf } from './manager-status.js'
 
 /** A smaller gain is noise, or not worth a connection. */
 const leastGain = { ms: 10, part: 0.1 }
-/** A program that makes fewer slow calls has ended before a move pays. */
+/** A search starts only after this many slow calls. A program that makes fewer would exit before a switch paid off. */
 const slowCallsMin = 3
 /** The fastest of these reads counts, because load only adds time. */
 const samples = 3
@@ -17,7 +20,7 @@ const pauseMs = { first: 10_000, most: 600_000 }
 
 export interface ShortcutDeps {
   readonly clock: Clock
-  /** The addresses that may be dialled for speed alone. */
+  /** The addresses at which to look for the leader, other than that of `than`. */
   candidates(than: Link): Promise<readonly string[]>
   dial(address: string): Promise<Link>
 }
@@ -52,7 +55,8 @@ export class LeaderShortcut {
       this.#searched = { leader, pauseMs: waitMs }
       const known = open.find((link) => link.isUp && link.identity.node === leader)
       const direct = known ?? (await this.#dialLeader(leader, addresses))
-      // In turn, because a read that arrives during another's round of heartbeats waits for the next.
+      // Measure one path after the other, because a read that arrives during another read's round of Raft heartbeats must wait
+      // for the next round.
       const [detourMs, directMs] = [await this.#timeOf(current), await this.#timeOf(direct)]
       if (isWorthMoving(detourMs, directMs)) return direct
       if (known === undefined) direct.close('the leader is no faster')
@@ -65,7 +69,10 @@ export class LeaderShortcut {
     }
   }
 
-  /** Only the handshake tells who is behind an address, which may be translated or balanced. */
+  /**
+   * Dials every address and keeps the connection that reaches the leader. Behind NAT or a load balancer, only the handshake
+   * reveals which node that is.
+   */
   #dialLeader(leader: string, addresses: readonly string[]): Promise<Link> {
     let isFound = false
     return Promise.any(

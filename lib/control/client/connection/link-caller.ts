@@ -1,3 +1,7 @@
+/**
+ * Retries and failover for control API calls and streams over a link, which is an authenticated connection to a peer. A write
+ * that may have been applied without a response fails with ERR_SKEIN_OUTCOME_UNKNOWN.
+ */
 import { anySignal } from '../../../base/async/any-signal.js'
 import { Cancellers } from '../../../base/async/cancellers.js'
 import { backoffMs } from '../../../base/backoff.js'
@@ -229,7 +233,7 @@ export class LinkCaller implements ControlCaller {
     const elsewhere = new AbortController()
     let reason: LinkSwitch['reason'] | undefined
     const moveIfDue = (): void => {
-      // Speed is not worth a gap. The stream stays until it has an exact position.
+      // A switch for speed must not skip items, so it waits until the stream has an exact position to resume from.
       if (reason === 'failure' || (reason === 'speed' && (cursor === undefined || cursor.isExact?.()))) elsewhere.abort()
     }
     const unobserve = this.#deps.choice.onMove?.((move) => {

@@ -25,8 +25,9 @@ export interface ManagersInReach {
 }
 
 /**
- * Chooses the manager for a caller's requests. Switches if the current manager knows no leader and another manager does, or if the
- * `LeaderShortcut` finds the leader faster. No switch for speed leads to a follower, so the choice cannot swing.
+ * Chooses which manager's link (connection) carries a caller's requests. It switches if the current manager knows no leader and
+ * another manager does, or if `LeaderShortcut` finds a direct link to the leader faster. A switch for speed only ever goes to the
+ * leader, so the choice cannot oscillate.
  */
 export class ManagerSelector {
   readonly #managers: ManagersInReach
@@ -35,7 +36,10 @@ export class ManagerSelector {
   #searching: Promise<boolean> | undefined
   /** Every link that was dialled and chosen, by address. Old links stay open because streams may still use them. */
   readonly #dialled = new Map<string, Link>()
-  /** The links that were left only for speed, each with its running check. */
+  /**
+   * Detours: links to followers that were replaced only because the leader is faster. Each maps to its health check, if one is
+   * running.
+   */
   readonly #detours = new WeakMap<Link, Promise<boolean> | undefined>()
   readonly #observers = new Set<(move: LinkSwitch) => void>()
 
@@ -81,7 +85,10 @@ export class ManagerSelector {
     this.#choose(direct, { from, reason: 'speed' })
   }
 
-  /** A balanced address may lead to several managers, so its earlier link keeps an entry of its own. */
+  /**
+   * Records a link for reuse. A load-balanced address may lead to several managers, so if the address already has a live link,
+   * the new one is stored under its node id.
+   */
   #remember(link: Link): void {
     if ([...this.#dialled.values()].includes(link)) return
     const { dialledAt = '', identity } = link
@@ -98,7 +105,10 @@ export class ManagerSelector {
     for (const observer of [...this.#observers]) observer(move)
   }
 
-  /** Calls that are under way on a detour end there, unless its manager fails. Not every call can be sent again. */
+  /**
+   * Checks whether a detour's manager has failed. Unless it has, calls in flight finish there, because not every call can be sent
+   * again.
+   */
   #hasFailed(detour: Link): Promise<boolean> {
     const check = async (): Promise<boolean> => {
       const isWell = await knowsLeader(detour)

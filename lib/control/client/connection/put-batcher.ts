@@ -15,9 +15,12 @@ import {
 } from '../../../protocol/contract/control.js'
 import { isInconclusive } from './link-caller.js'
 
-/** Further puts travel alone, so that the link's limit on calls keeps one caller from filling the leader's queue. */
+/**
+ * The most batched puts in flight. Further puts are sent singly, so that the connection's limit on calls keeps one caller from
+ * filling the leader's queue.
+ */
 const underWayMax = 4 * gatheredPutsMax
-/** The time between two questions whether the leader knows `kv.puts`. It may have been upgraded by then. */
+/** How often to probe whether the leader supports `kv.puts`. It may have been upgraded since the last probe. */
 const pollEveryMs = 60_000
 
 /** The request id, the key and the value. */
@@ -32,17 +35,17 @@ interface Waiting {
 }
 
 /**
- * Sends small puts that are made at the same moment as one call, which halves their cost on both ends. A first put that left at
- * once would cost every manager a second sync.
+ * Batches small key-value puts that are made at the same moment into one `kv.puts` call, which halves their cost on both ends.
+ * Even the first put waits for its batch: sending it at once would cost every manager a second disk sync.
  *
  * Each put keeps its own request id, version and error, and calls keep their order.
  */
 export class PutBatcher implements ControlCaller {
   readonly #caller: ControlCaller
   readonly #clock: Pick<Clock, 'now'>
-  /** Undefined while no put was made in this moment. */
+  /** The batch that is being collected, if any. */
   #group: { readonly head: SharedHead; readonly puts: Waiting[] } | undefined
-  /** The unanswered puts that were sent in groups, and those that were sent alone. */
+  /** The number of puts that await a response, counted separately for batched and single puts. */
   #underWay = 0
   #alone = 0
   #isKnown = false
@@ -85,7 +88,10 @@ export class PutBatcher implements ControlCaller {
     return this.#isKnown && this.#underWay < underWayMax
   }
 
-  /** An empty group finds an earlier release. Later calls would overtake real puts that had to be sent again. */
+  /**
+   * Sends an empty batch to find out whether the leader's release supports `kv.puts`. Real puts would have to be resent after a
+   * rejection, and later calls would overtake them.
+   */
   #requestIfDue(head: CallHead): void {
     if (this.#isKnown || this.#clock.now() < this.#requestedMs + pollEveryMs) return
     this.#requestedMs = this.#clock.now()

@@ -16,6 +16,7 @@ const waitMs = 2_000
 const perNameMax = 32
 
 interface Entry {
+  /** The `host:port` as it was given, before resolution. */
   readonly said: string
   found: readonly string[]
   atMs: number

@@ -1,4 +1,7 @@
-/** Keeps writes in the order of their calls when a client moves to the leader. The direct path would overtake the detour. */
+/**
+ * Keeps writes in call order when a client switches from a follower to the leader. A write sent directly could otherwise overtake
+ * an earlier one that the follower is still forwarding.
+ */
 import type { Clock } from '../../../base/clock.js'
 import { settlesWithin } from '../../../base/pause.js'
 
@@ -14,7 +17,7 @@ export class WriteOrder {
     this.#clock = clock
   }
 
-  /** New writes wait for those that are under way. */
+  /** Call this after a switch. New writes then wait for those that are in flight. */
   moved(): void {
     if (this.#sent.size === 0 || this.#barrier !== undefined) return
     this.#barrier = settlesWithin(Promise.allSettled(this.#sent), this.#clock, waitMaxMs)

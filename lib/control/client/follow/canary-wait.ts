@@ -1,4 +1,7 @@
-/** A manual canary ends a wait, because only an operator lets its rollout go on. Pure. */
+/**
+ * Detects that a service is waiting for a manual canary (a trial task of the new version) to be promoted. A client then stops
+ * waiting for the service, because only an operator can continue the rollout.
+ */
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 

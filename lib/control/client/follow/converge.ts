@@ -1,4 +1,4 @@
-/** The result of `services.converge`. */
+/** Builds the async iterable of progress updates that `services.converge` returns. */
 import { setImmediate } from '../../../base/timers.js'
 import type { Followed, Progress } from '../../../protocol/contract/watch.js'
 

@@ -1,4 +1,10 @@
-/** Waits for several goals at once, using a single watch. `progress` evaluates each reading of the tasks. */
+/**
+ * Waits, on the client, until goals are reached, and reports their progress. This is the last step of a deploy. A goal is that a
+ * service has converged, stopped or been removed, or that a node is drained.
+ *
+ * Each goal is polled, and one shared watch triggers an early poll when something changes. A service has converged only once its
+ * new tasks have kept running for a trial period (`monitorMs`).
+ */
 
 import { nanoid } from 'nanoid'
 import type { Clock } from '../../../base/clock.js'
@@ -39,7 +45,10 @@ import { evaluateStopGoal } from './stop-wait.js'
 const progressTimeoutMs = 60_000
 /** Goals are also polled at this interval, because the watch may lag or be refused. */
 const pollIntervalMs = 1_000
-/** No change announces a node's report on a trial period, so it is polled for at this interval. */
+/**
+ * The polling interval while waiting for nodes to confirm that their tasks survived the trial period. The watch does not announce
+ * those reports.
+ */
 const reportPollMs = 100
 /** A healthy node's reports lag by up to two heartbeats. That must not make a short timeout expire. */
 const reportLagMs = 2_000
@@ -47,7 +56,7 @@ const reportLagMs = 2_000
 const restFactor = 4
 /** During a long pause, the service's counts are polled at this interval. They cost far less than its tasks. */
 const countsPollMs = 500
-/** From this many slots on, a rollout's tasks are listed again only after `restPerSlotMs` for each slot. */
+/** From this many slots (replicas) on, a rollout's task list is cached for `restPerSlotMs` per slot. */
 const manySlots = 50
 const restPerSlotMs = 2
 /** The most goals that are polled concurrently. */
@@ -128,16 +137,21 @@ class GoalTracker {
   /** When the goal last made progress. */
   #advancedMs: number
   #bestRunning = 0
-  /** The latest reports of the pulls under way. */
+  /** The latest progress messages of image pulls. A change counts as progress. */
   #pulls = ''
-  /** When a rollout was last seen under way. The leader ends every rollout, so no limit applies until then. */
+  /**
+   * When a rollout was last seen in progress. The default timeout counts from then, because the leader itself ends every rollout.
+   */
   #rollingAtMs = Number.NEGATIVE_INFINITY
   #hasSeenRollout = false
   /** Old tasks may drain for this long after their rollout has ended. */
   #drainMs = 0
-  /** A trial that may outlast `progressTimeoutMs`, and so is added to it. */
+  /**
+   * The service's full `update.monitorMs`, if the goal waits for it. It may exceed `progressTimeoutMs`, so it extends the
+   * timeout.
+   */
   #proofMs: number | undefined
-  /** The last reading of the service's tasks, and until when it may serve again. */
+  /** The cached list of the service's tasks, and when it expires. */
   #reading: { readonly tasks: TaskListing; readonly specVersion: number; readonly untilMs: number } | undefined
   /** Since when the observed state has matched the goal. */
   #stableSinceMs: number | undefined
@@ -205,7 +219,8 @@ class GoalTracker {
       return this.#fail(error as Error)
     } finally {
       const tookMs = this.#clock.now() - beginMs
-      // A poll of few tasks is slow only because it has waited, as for an election. That is no reason to rest.
+      // Cap the pause by the number of slots. A poll of few tasks is slow only if it had to wait, for example for an election,
+      // which is no reason to back off.
       const slots = Math.max(this.#last?.desired ?? 0, this.#last?.slots.length ?? 0, this.#last?.ending?.length ?? 0)
       const restMs = Math.min(restFactor * tookMs, Math.max(pollIntervalMs, slots * restPerSlotMs), this.#restMaxMs)
       // Leave time for a final poll before the deadline.
@@ -304,7 +319,8 @@ class GoalTracker {
     this.#hasSeenRollout ||= isUnderWay(service.rollout)
     // A longer `update.monitorMs` applies to rollouts only, not to creating or scaling, unless the goal asks for it.
     this.#proofMs = goal.awaitsProof && service.rollout === undefined ? policyMs : undefined
-    // The rollout's own end is the better answer, so a short timeout cuts its last wait only at the last polls.
+    // It is better to let the leader finish the rollout, so a short timeout shortens the final trial period only just before the
+    // deadline.
     const monitorMs = this.#endMs - this.#clock.now() < 1.5 * pollIntervalMs ? ownMs : this.#monitorMs
     const reading = { goal, service, tasks: items, hasSeenRollout: this.#hasSeenRollout, monitorMs }
     const { checked, failure } = await evaluateService(this.#caller, reading)
@@ -314,7 +330,7 @@ class GoalTracker {
       this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     const periodMs = ownMs ?? this.#proofMs ?? Math.min(policyMs ?? trialMs, trialMs)
-    // A rollout has its own reason.
+    // Keep the rollout's reason if there is one.
     const reason = checked.progress.reason === undefined ? unobservedReason(checked, reports, periodMs) : undefined
     const startFailure = startFailureOf(service, items, atMs)
     // The error of a failed wait or rollout has these lines already.
@@ -352,7 +368,10 @@ class GoalTracker {
     return this.#crash?.lines ?? []
   }
 
-  /** During a rollout the record decides, and the tasks are only shown. So a long list is read seldom. */
+  /**
+   * Lists the service's tasks. During a rollout, the service's rollout status decides the outcome and the tasks are only
+   * displayed, so a long list is cached.
+   */
   async #tasksOf({ id, rollout, desired, specVersion }: Service): Promise<TaskListing> {
     const [last, nowMs] = [this.#reading, this.#clock.now()]
     if (isUnderWay(rollout) && last?.specVersion === specVersion && nowMs < last.untilMs) return last.tasks

@@ -1,16 +1,16 @@
-/** The goal that a change of a service waits for. Pure. */
+/** Chooses the goal (the state to wait for) after a client has deployed, scaled or restarted a service. */
 
 import { isScaledOrRelabelled } from '../../../model/spec/service.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Goal } from '../../../protocol/contract/watch.js'
 import { isHeldBack } from './canary-wait.js'
 
-/** `scale` also stands for a change of labels. Neither concerns the rollout. */
+/** `scale` also covers a change of labels. Neither affects the rollout. */
 export type ServiceChangeKind = 'deploy' | 'scale' | 'restart'
 
 export type ServiceGoal = Extract<Goal, { type: 'converged' }>
 
-/** @param service As the change has returned it. */
+/** @param service The service as the write returned it. */
 export function goalAfter(kind: ServiceChangeKind, { id, specVersion, rollout, spec }: Service): ServiceGoal {
   return {
     type: 'converged',
@@ -21,7 +21,7 @@ export function goalAfter(kind: ServiceChangeKind, { id, specVersion, rollout, s
   }
 }
 
-/** The scale of a stopped service changes only the count for its next start, so there is nothing to wait for. */
+/** Scaling a stopped service only sets the replica count for its next start, so there is nothing to wait for. */
 export function goalUnlessStopped(kind: ServiceChangeKind, service: Service): ServiceGoal | undefined {
   return kind === 'scale' && service.stopped !== undefined ? undefined : goalAfter(kind, service)
 }

@@ -8,8 +8,9 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 const passing: readonly PlacementObstacle[] = ['node-unknown', 'node-degraded', 'engine-unavailable', 'cpu', 'memory', 'port']
 
 /**
- * Ends a wait early if a slot cannot start for a reason that only the user can remove, such as a missing image. A slot returns to
- * a node that rejected it only when no other node is left, so the second rejection there is final. Pure.
+ * Returns an error if a slot (one replica of the service) cannot start for a reason that only the user can fix, such as a missing
+ * image, so that the client can stop waiting. The scheduler sends a slot back to a node that rejected it only when no other node
+ * is left, so the second rejection there is final.
  */
 export function lastingRejectionOf({ specVersion }: Service, tasks: readonly Task[]): SkeinError | undefined {
   const current = tasks.filter((task) => task.specVersion === specVersion && task.desired !== 'remove')

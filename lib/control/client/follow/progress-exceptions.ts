@@ -1,4 +1,7 @@
-/** Checks of progress that do not ask every slot to run the current version. Pure. */
+/**
+ * Two cases in which a client that waits for a service does not require every slot (replica) to run the current version: slots
+ * that cannot be scheduled on any node, and a paused rollout.
+ */
 
 import { declaredReplicas } from '../../../model/spec/service.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
@@ -8,8 +11,8 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import { type ProgressCheck, progressOfService } from './progress.js'
 
 /**
- * A deploy ends with its rollout, which skips the slots that find no node. The slots that a scale-up adds are still waited for,
- * and so is a service without any other slot.
+ * Ignores slots that cannot be scheduled, because a rollout skips them and a deploy ends with its rollout. They are still waited
+ * for if a scale-up added them, or if the service has no other slots.
  */
 export function progressWithoutNodeless(service: Service, tasks: readonly Task[]): ProgressCheck {
   const { rollout, desired, previous } = service
@@ -46,7 +49,7 @@ export function progressInPause(service: Service, tasks: readonly Task[]): Progr
   return { ...checked, isBroken: broken.size > 0 }
 }
 
-/** The progress still shows all slots. */
+/** Ignores `slots` when deciding whether the service has converged. The reported progress still shows all slots. */
 function progressWithout(slots: ReadonlySet<number>, service: Service, tasks: readonly Task[]): ProgressCheck {
   const full = progressOfService(service, tasks)
   if (slots.size === 0) return full

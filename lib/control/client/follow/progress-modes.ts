@@ -1,4 +1,4 @@
-/** What "converged" means for jobs and global services. Pure. */
+/** Decides when a job or a global service has converged, for a client that is waiting for it. */
 
 import { isUnready } from '../../../model/spec/health.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -26,16 +26,19 @@ export function progressInMode(
   }
 }
 
-/** True while work is under way that may rightly take long: a job, a dependency, a pre-deploy task or a slow first start. */
+/**
+ * True while the service is doing something that may legitimately take long: running a job or a pre-deploy task, waiting for a
+ * dependency, or starting slowly for the first time.
+ */
 export function isAtWork({ job, gate, portCheck, specVersion, spec }: Service, tasks: readonly Task[]): boolean {
   if (gate !== undefined) return gate.state === 'waiting'
-  // No node ends a task that never gets ready.
+  // Unready tasks do not count, because no node stops a task that never becomes ready.
   const own = tasks.filter((task) => task.specVersion === specVersion && !task.away && !isUnready(task))
   const states = new Set(own.map(({ observed }) => observed))
   if (job !== undefined) return states.has('running') || states.has('starting')
-  // The leader ends the wait for a port, unless the task keeps restarting.
+  // The leader limits the wait for a task's port to open, unless the task keeps restarting.
   if (portCheck !== undefined && states.has('running')) return !states.has('failed') && !states.has('complete')
-  // The task's node ends a start that never becomes healthy.
+  // This wait is bounded too, because the node fails a starting task that never becomes healthy.
   return states.has('starting') && !states.has('failed') && (spec.task.health ?? spec.task.image) !== undefined
 }
 

@@ -1,4 +1,8 @@
-/** Works out from one reading of the tasks what remains until a goal is reached. Pure. */
+/**
+ * Computes from one list of tasks how far a wait is from its goal, such as a converged service or a drained node, and explains
+ * what is still missing. A slot is one replica, which gets a new task for each attempt. A task is `current` if it has the current
+ * spec, and `away` if its node is offline.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { testMonitorMs } from '../../../base/test-settings.js'
@@ -47,7 +51,7 @@ export function progressOfService(service: Service, tasks: readonly Task[]): Pro
     })),
     ...rests,
   }
-  // With start-first, an old task runs beside its successor until the successor has proved itself.
+  // With start-first updates, an old task keeps running alongside its replacement until the replacement has proved stable.
   const isDoubled = tasks.some((task) => !task.current && !task.away && shouldRun(task) && task.observed === 'running')
   // After a scale-down the leader takes a moment to choose the slots to remove. A failed slot may still be chosen.
   const isPlanned = newest.length <= service.desired
@@ -86,8 +90,9 @@ export function trialLeftMs(
 }
 
 /**
- * True while the node of some task has not observed the task for a whole trial period, and reported on it.
- * @param excusedMs The end of the period for which a task without a gap needs no report.
+ * True while some task's node has not yet reported watching it for a whole trial period. A gap is a time during which the node
+ * could not observe the task.
+ * @param excusedMs For a task without a gap, this last part of the period needs no report.
  */
 export function awaitsReports(
   { onTrial }: Pick<ProgressCheck, 'onTrial'>,
@@ -172,7 +177,10 @@ function newestBySlot(tasks: readonly Task[]): readonly Task[] {
   return [...newest.values()].sort((a, b) => a.slot - b.slot)
 }
 
-/** A task that crashes is replaced at once, so its slot would never show the crash. @param failed By slot and generation. */
+/**
+ * Why the slot's previous task failed. A crashed task is replaced at once, so the slot would otherwise never show the crash.
+ * @param failed The failed tasks, by slot and generation.
+ */
 function failureBefore({ slot, generation, specVersion, observed }: Task, failed: ReadonlyMap<string, Task>) {
   const before = taskStateRank(observed) < taskStateRank('running') ? failed.get(`${slot}.${generation - 1}`) : undefined
   return before?.specVersion === specVersion && { failure: before.why }

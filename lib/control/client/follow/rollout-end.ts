@@ -1,4 +1,7 @@
-/** Turns a rollout that did not reach its version into the error of `converge`. */
+/**
+ * Builds the errors that end a wait for a service, such as a paused or rolled-back rollout, or a failed job. Where possible, they
+ * include the last log lines of the failed task.
+ */
 
 import { nanoid } from 'nanoid'
 import { SkeinError } from '../../../base/errors.js'
@@ -16,7 +19,10 @@ const linesWaitMs = 3_000
 
 export type RolloutInterruption = 'superseded' | 'paused' | 'rolled-back'
 
-/** Why waiting is over without success. Pure. @param awaited The spec version that the caller wrote, if known. */
+/**
+ * How the awaited rollout was interrupted, if it was.
+ * @param awaited The spec version that the caller wrote, if known.
+ */
 export function rolloutInterruptionOf(
   { rollout }: Pick<Service, 'rollout'>,
   awaited: number | undefined,
@@ -68,7 +74,7 @@ export function progressInRollout(
     progress: {
       ...progress,
       ...(rollout.rollback && { phase: 'rolling-back' }),
-      // The reason for a promotion holds nothing up.
+      // Leave out the reason for a canary's promotion, because it does not explain a delay.
       ...(rollout.reason && rollout.reason !== rollout.canary?.reason && { reason: rollout.reason }),
     },
     isReached: isReached && monitorMs !== undefined && !isHeldBack({ rollout }) && !rollout.rollback?.isAutomatic,

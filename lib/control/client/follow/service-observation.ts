@@ -1,4 +1,7 @@
-/** Evaluates one reading of a service against the goal `converged`. */
+/**
+ * Decides from one poll of a service and its tasks whether it has converged, is still making progress, or has failed. A slot is
+ * one replica of the service.
+ */
 
 import type { SkeinError } from '../../../base/errors.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
@@ -15,13 +18,13 @@ import { failedRunError, failureOf, progressInRollout, supersededError } from '.
 import { stoppedError } from './stop-wait.js'
 
 export interface ServiceObservation {
-  /** Only the leader sets `ignoresDraining`, before a release switches routes. */
+  /** `ignoresDraining` leaves out tasks that are shutting down. Only the leader sets it, before a stack deploy switches routes. */
   readonly goal: ServiceGoal & { readonly ignoresDraining?: boolean }
   readonly service: Service
   readonly tasks: readonly Task[]
   /** The caller has seen this service's rollout under way. */
   readonly hasSeenRollout: boolean
-  /** A trial period that replaces the last wait of a rollout. */
+  /** How long new tasks must keep running. If set, it replaces the rollout's own final monitoring period. */
   readonly monitorMs: number | undefined
 }
 
@@ -42,7 +45,7 @@ export async function evaluateService(caller: ControlCaller, reading: ServiceObs
     return { checked: progressOfService(service, tasks), failure: stopped }
   if (awaitsRun && service.job !== undefined) return await evaluateRun(caller, service, tasks, awaited ?? service.specVersion)
   if (acceptsPause && isHeldBack(service)) return await evaluatePause(caller, service, tasks, awaited)
-  // Without a change of its own, `converge` waits until a lost slot runs again.
+  // A wait that follows a change ignores slots that cannot be scheduled. A plain `converge` waits until they run again.
   const followsChange = (awaited !== undefined || hasSeenRollout) && !isUnderWay(service.rollout) && service.job === undefined
   const inMode = progressInMode(service, tasks, followsChange ? progressWithoutNodeless : progressOfService)
   const inRollout = progressInRollout(service, awaitsPort(service, inMode) ? { ...inMode, isReached: false } : inMode, monitorMs)
@@ -51,18 +54,24 @@ export async function evaluateService(caller: ControlCaller, reading: ServiceObs
   return { checked, failure: failure ?? (isUnderWay(service.rollout) ? undefined : lastingRejectionOf(service, tasks)) }
 }
 
-/** Tasks that cannot reach each other may all look healthy. */
+/** A service with a network problem has not converged, although tasks that cannot reach each other may all look healthy. */
 function withNetworkProblem({ networkProblem: reason, desired, job }: Service, checked: ProgressCheck): ProgressCheck {
   if (reason === undefined || desired === 0 || job !== undefined) return checked
   return { ...checked, isReached: false, progress: { ...checked.progress, reason } }
 }
 
-/** The service is read before its tasks, and says nothing of its ports until one of them runs. */
+/**
+ * True until the service's port check has passed. The service is read before its tasks and has no `portCheck` until one runs, so
+ * a task that started between the two reads must wait too.
+ */
 function awaitsPort({ portCheck, running, ports, spec }: Service, { onTrial }: ProgressCheck): boolean {
   return portCheck !== undefined || ((spec.routes ?? ports) !== undefined && running === 0 && onTrial.length > 0)
 }
 
-/** The pause is reported only if it keeps a slot from running, and only once the other slots run. */
+/**
+ * Evaluates a service whose rollout is paused or waits for a canary. That counts as a failure only if it keeps a slot from
+ * running, and only once the other slots run.
+ */
 async function evaluatePause(
   caller: ControlCaller,
   service: Service,

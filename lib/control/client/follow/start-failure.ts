@@ -6,8 +6,9 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import { failureText, lastFailure, trialMs } from './progress.js'
 
 /**
- * Undefined while the tasks are merely on their way.
- * @param leaderMs The leader's wall clock. In a crash loop a slot may be running at every poll, so a recent failure counts too.
+ * Returns undefined while the tasks are starting normally.
+ * @param leaderMs The leader's wall clock. In a crash loop a replica may be running at every poll, so a recent failure counts
+ * too.
  */
 export function startFailureOf(service: Service, tasks: readonly Task[], leaderMs: number | undefined): string | undefined {
   const wanted = tasks.filter(({ specVersion, desired }) => specVersion === service.specVersion && desired !== 'remove')

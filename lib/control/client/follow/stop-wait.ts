@@ -1,4 +1,4 @@
-/** Evaluates the goal `stopped`, and the goal `converged` of a stopped service. Pure. */
+/** Decides whether a wait for a service to stop is over, and fails a wait for convergence if the service has been stopped. */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { isTerminal, taskStateRank } from '../../../model/tasks/task.js'
@@ -30,7 +30,7 @@ export function isUnconfirmedStop(error: unknown): boolean {
   return isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.reason === 'node-unavailable'
 }
 
-/** A stopped service has no tasks, which must not pass for a version that works. */
+/** The error for waiting on a stopped service. It has no tasks, and must not be mistaken for a version that has converged. */
 export function stoppedError({ name, stopped }: Service): SkeinError | undefined {
   if (stopped === undefined) return undefined
   const message = `service ${name} was stopped${stopped.by && ` by ${stopped.by}`}; start it with skein service start ${name}`

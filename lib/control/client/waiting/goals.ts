@@ -1,4 +1,7 @@
-/** Waits for several goals at once, so that one failure does not hide another. */
+/**
+ * Waits for several goals (such as a converged service or a drained node) at once. It lets all of them finish before it throws,
+ * so that one failure does not hide another.
+ */
 
 import { type ErrorCode, isOneOf } from '../../../base/errors.js'
 import { invalidOption, listenerOf, signalOf } from '../../../protocol/contract/call-options.js'
@@ -10,7 +13,7 @@ import { Workflow } from '../workflow.js'
 
 export const timeoutCodes: readonly ErrorCode[] = ['ERR_SKEIN_TIMEOUT', 'ERR_SKEIN_NOT_CONVERGED', 'ERR_SKEIN_OUTCOME_UNKNOWN']
 
-/** With several failures, the earliest of these decides. The order of the goals never does. */
+/** Error codes, most severe first. If several goals fail, this order chooses the error to throw. */
 const precedence: readonly (readonly ErrorCode[] | 'any other')[] = [
   ['ERR_SKEIN_ABORTED'],
   ['ERR_SKEIN_UPDATE_PAUSED', 'ERR_SKEIN_TASKS_EXHAUSTED'],
@@ -33,7 +36,7 @@ export async function waitForGoals(
   return await reachAll(flow, goals)
 }
 
-/** @throws {SkeinError} the gravest failure, once all goals have ended; ERR_SKEIN_ABORTED */
+/** @throws {SkeinError} the most severe failure, once all goals have finished; ERR_SKEIN_ABORTED */
 export async function reachAll(flow: Workflow, goals: readonly NamedGoal[]): Promise<readonly GoalOutcome[]> {
   const outcomes = await followAll(flow, goals)
   throwGravest(flow, outcomes)

@@ -3,7 +3,10 @@ import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Workflow } from '../workflow.js'
 
-/** Snapshots on the data's own disk undo a bad migration, but are lost with the server. */
+/**
+ * Warns if services have scheduled volume snapshots but only one node has a container engine. Snapshots on the data's own disk
+ * can undo a bad migration, but are lost with the server.
+ */
 export async function warnOfLocalSnapshots(flow: Workflow, services: readonly Service[]): Promise<void> {
   const names = services.filter(({ spec }) => spec.backup !== undefined).map(({ name }) => name)
   if (names.length === 0) return

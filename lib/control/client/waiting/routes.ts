@@ -21,7 +21,10 @@ export async function awaitRoutes(flow: Workflow, services: readonly Service[], 
   if (warning !== undefined) flow.warn('network', warning)
 }
 
-/** Resolves with a warning unless the proxies have confirmed the routes in time, and all have their peers. Never rejects. */
+/**
+ * Resolves with a warning if a node's proxy has not confirmed the routes in time, or if the skein peer on a proxy's node is down.
+ * Never rejects.
+ */
 export async function unconfirmedRoutes(
   { call }: Pick<ClientCalls, 'call'>,
   services: readonly Service[],

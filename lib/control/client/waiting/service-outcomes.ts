@@ -1,4 +1,7 @@
-/** Waits for changed services, and keeps what became of each, so that the result describes the end also after a failure. */
+/**
+ * Waits for a set of changed services to converge, and records each one's outcome, so that the client can report on all of them
+ * even if the wait fails.
+ */
 
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { isOneOf, isSkeinError } from '../../../base/errors.js'
@@ -10,7 +13,10 @@ import { goalAfter, type ServiceGoal } from '../follow/goals.js'
 import type { Workflow } from '../workflow.js'
 import { followAll, throwGravest, timeoutCodes } from './goals.js'
 
-/** The last reading has its own deadline, because the deadline of the call may be used up. It is short, because an aborted caller waits for it. */
+/**
+ * The timeout of the final read of the services, for when the call's own deadline has run out. It is short, because an aborted
+ * caller still waits for it.
+ */
 const readWithinMs = 800
 const readsMax = 8
 /** A service that converged this long before the last one is checked again. */
@@ -48,9 +54,9 @@ export class ServiceOutcomes {
 
   /**
    * Waits for all services at once, so that one failure does not hide another.
-   * @param goalOf Undefined for a service that is not waited for.
+   * @param goalOf Returns the state to wait for, or undefined to skip the service.
    * @param follow Replaces `cluster.follow` as the source of progress and results.
-   * @throws {SkeinError} the gravest failure, once all services have ended; ERR_SKEIN_ABORTED
+   * @throws {SkeinError} the most severe failure, once every wait has finished; ERR_SKEIN_ABORTED
    */
   async wait(
     goalOf: (service: Service) => ServiceGoal | undefined = (service) => goalAfter('deploy', service),
@@ -72,7 +78,11 @@ export class ServiceOutcomes {
     throwGravest(this.#flow, outcomes)
   }
 
-  /** A version that no task has tried may have got its first task since `wait`, and failed. @throws as `wait` does */
+  /**
+   * Waits again for services that had no replicas during `wait` but have some now. Their new version had never run, and its first
+   * task may fail.
+   * @throws as `wait` does
+   */
   async recheckUntried(): Promise<void> {
     const untried = [...this.#outcomes.values()].filter(({ name, desired }) => desired === 0 && this.#unfinished.has(name))
     if (untried.length === 0) return

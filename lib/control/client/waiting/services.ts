@@ -1,4 +1,7 @@
-/** The public `services.wait`. */
+/**
+ * The client's `services.wait`. It waits until the services have converged or stopped, depending on the change named in `after`.
+ * After a deploy it also waits for their routes, and warns of likely mistakes.
+ */
 
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -40,7 +43,7 @@ export async function waitForServices(
   try {
     if (after === 'nothing') await outcomes.wait(goalOf)
     else {
-      // A failed remark must neither replace the error that it may explain, nor fail a finished change.
+      // Errors from the advisory checks are ignored. They must neither replace the wait's own error nor fail a finished change.
       await outcomes.wait(goalOf).finally(() => reportUnreachableNames(flow, changed).catch(() => undefined))
       if (after !== 'scale') await awaitRoutes(flow, outcomes.services, after === 'restart' ? 'tasks' : 'routes')
       await warnOfLocalSnapshots(flow, outcomes.services).catch(() => undefined)

@@ -1,4 +1,4 @@
-/** Stops a service, and waits for the end of the tasks of stopped services. */
+/** The client's `services.stop`, and the wait until the tasks of stopped services have exited. */
 
 import { preDeployLabels } from '../../../model/spec/one-off.js'
 import type { WaitingCall } from '../../../protocol/contract/call.js'
@@ -27,7 +27,7 @@ export async function awaitStops(flow: Workflow, stopped: readonly Service[]): P
   return now.map((service, at) => ({ service, state: 'converged', waited: outcomes[at] }))
 }
 
-/** A pre-deploy task uses the volumes of its service, so its end is awaited too. */
+/** Lists the services whose tasks must exit. That includes the pre-deploy jobs, because they use their service's volumes. */
 export async function stopGoals(flow: Workflow, services: readonly Service[]): Promise<readonly NamedGoal[]> {
   const all = [...services]
   for (const { id, spec } of services)

@@ -11,7 +11,10 @@ interface Placed {
   readonly isJob: boolean
 }
 
-/** Reports which containers will not find a service of their networks, because their node cannot serve names. */
+/**
+ * Reports after a deploy which containers will be unable to resolve the names of services on their networks, because cluster-wide
+ * name resolution does not work on their node.
+ */
 export async function reportUnreachableNames(flow: Workflow, services: readonly Service[]): Promise<void> {
   const containers = services.filter(({ spec }) => hasOwnAddress(spec.task) && spec.task.networks !== undefined)
   if (!services.some(({ spec }) => hasOwnAddress(spec.task))) return

@@ -1,7 +1,10 @@
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Workflow } from '../workflow.js'
 
-/** A file without `replicas` keeps the current scale. At zero, the deploy converges although nothing serves. */
+/**
+ * Warns of deployed services that stay scaled to zero. A stack file without `replicas` keeps the current scale, so the deploy
+ * succeeds although nothing runs.
+ */
 export function warnOfZeroReplicas(
   flow: Workflow,
   stated: readonly ServiceSpec[],

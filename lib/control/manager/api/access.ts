@@ -1,4 +1,8 @@
-/** The RPC methods for access keys. */
+/**
+ * The manager's RPC handlers for access keys, which are revocable credentials with one role. The client generates a key's secret,
+ * and the cluster stores only its fingerprint. Each key refers to an anchor, which is shared by all keys created under one root
+ * CA certificate.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import {

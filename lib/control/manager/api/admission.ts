@@ -8,7 +8,10 @@ import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { realTimers } from '../../../base/timers.js'
 
-/** Replicating and answering the calls takes about three times as long again, which still fits between two heartbeats. */
+/**
+ * The time spent starting calls in each turn of the event loop. Replicating and answering them takes about three times as long
+ * again, which still fits between two heartbeats.
+ */
 const sliceMs = 25
 /** This many calls start in every turn, so that they keep moving when the lag comes from the app. */
 const batchCalls = 16

@@ -16,7 +16,7 @@ export function auditHandlers(view: () => StoreView, { submit }: CommandWriter):
     'audit.list': async ({ after, sinceMs }, { principal, namespace, isClusterWide }) => {
       const isTenant = confinedNamespaceOf(principal) !== undefined
       const only = isClusterWide ? undefined : namespace
-      // The entries of an earlier namespace of this name stay for the cluster's admin alone.
+      // A tenant must not see the entries of an earlier namespace that had the same name.
       const fromMs = isTenant ? (view().namespace(namespace)?.createdAtMs ?? 0) : 0
       const items: AuditEntry[] = []
       let newest = after

@@ -1,3 +1,8 @@
+/**
+ * The control API server that every manager runs. Calls arrive here after authorisation and validation. It runs their handlers on
+ * the leader, retries them across leader changes, and applies namespace scoping, auditing and redaction. A method's traits
+ * (`traitsOf`) declare whether it reads or writes, and whether a stale response is allowed.
+ */
 import { Cancellers } from '../../../base/async/cancellers.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -52,7 +57,7 @@ export class ControlServer implements ControlCaller {
 
   constructor(deps: ControlDeps, ofFeatures: FeatureHandlers) {
     this.#deps = deps
-    // A follower with a stalled disk applies nothing, so its watches would be silent.
+    // A follower with a stalled disk applies no entries, so its watches would deliver nothing. Treat that like having no leader.
     const isLed = (): boolean => deps.leaderNode() !== undefined && (deps.leading() || !isStalled(deps.load(deps.node)))
     this.#absence = new LeaderAbsence(deps.clock, deps.leaderWaitMs, isLed)
     this.#handlers = { ...coreHandlers(deps), ...ofFeatures }
@@ -69,7 +74,8 @@ export class ControlServer implements ControlCaller {
       if (isSkeinError(error, 'ERR_SKEIN_BUSY')) await pause(this.#deps.clock, busyPauseMs)
       if (!isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') || stale !== 'marked') throw error
       return await this.#stale(method, params, head).catch((absent: unknown) => {
-        // An error carries no mark, and the object may exist in entries that this manager lacks.
+        // An error cannot be marked as stale, and the object may exist in log entries that this manager lacks. Report the lost
+        // quorum instead.
         throw isSkeinError(absent, 'ERR_SKEIN_NOT_FOUND') ? error : absent
       })
     }
@@ -100,7 +106,7 @@ export class ControlServer implements ControlCaller {
       if (error !== noLeader && retryClassOf(lastError) !== 'unknown') lastError = error
       // There was a leader until now, so the wait for the next leader starts here.
       if (kind === 'unknown') giveUpMs = Math.min(endMs, Math.max(giveUpMs, clock.now() + leaderWaitMs))
-      // The time for which a leader worked on the call before it stepped down was no wait for a leader.
+      // Time that a leader spent on the call before it stepped down does not count as waiting for a leader.
       if (isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) giveUpMs = Math.min(endMs, giveUpMs + clock.now() - requestedAtMs)
       if (clock.now() >= giveUpMs) {
         if (isOpen(method, lastError)) throw outcomeUnknown(method, head, lastError)
@@ -199,13 +205,14 @@ export class ControlServer implements ControlCaller {
 
   /**
    * Checks an access key again where the handler runs, because a follower may not know of a revocation yet.
-   * @returns What the key's responses must pass through. @throws {SkeinError} ERR_SKEIN_BAD_ACCESS_KEY
+   * @returns The function that redacts responses for this key, if any.
+   * @throws {SkeinError} ERR_SKEIN_BAD_ACCESS_KEY
    */
   #admit<M extends AnyMethod>(method: M, principal: Principal): ((response: MethodResult<M>) => MethodResult<M>) | undefined {
     if (principal.key === undefined) return undefined
     const { store, clock } = this.#deps
     const rejection = rejectionOfKey(store.view(), principal.key.id, clock.wallMs())
-    // A new leader may not have applied the key yet, for which the follower vouches.
+    // Accept an unknown key: the forwarding follower has verified it, and a new leader may not have applied its record yet.
     if (rejection !== undefined && rejection.detail.reason !== 'unknown') throw rejection
     return redactionOf(method, principal, () => store.view())
   }
@@ -220,7 +227,7 @@ export class ControlServer implements ControlCaller {
     try {
       return await handle(requestIdIn(this.#deps.store.view(), namespace, head.requestId))
     } catch (error) {
-      // The handler knows the request under another id than its caller.
+      // The handler's error names the namespace-scoped request id, but the caller needs its own id to retry.
       throw isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN') ? unknownOutcome(method, head.requestId, error) : error
     }
   }

@@ -1,4 +1,4 @@
-/** The interface between the control methods and the manager. */
+/** Everything that the control API's RPC handlers need from the manager that runs them. */
 
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/logger.js'

@@ -1,4 +1,8 @@
-/** `services.ensure`. It writes through the methods that create and replace, so images and rollouts behave as they do there. */
+/**
+ * The leader's handler for `services.ensure`, an idempotent create-or-update. It writes through the create and replace handlers,
+ * so images and rollouts behave as they do there. A caller with only a worker's rights (`restrictedTo`) can confirm a spec, but
+ * cannot write one.
+ */
 
 import { nanoid } from 'nanoid'
 import { isOneOf, SkeinError } from '../../../base/errors.js'
@@ -18,7 +22,7 @@ import type { CommandWriter } from './writer.js'
 
 type ServiceWrites = (submit: CommandWriter['submit']) => Handlers<'services.create' | 'services.replace'>
 
-/** Identical callers need one retry. Each further retry means that a different spec was written meanwhile. */
+/** Concurrent callers with the same spec need one retry. Each further retry means that a different spec was written meanwhile. */
 const retriesMax = 10
 
 export function ensureHandler(
@@ -48,7 +52,8 @@ export function ensureHandler(
   return {
     'services.ensure': async (params, context) => {
       const spec = newServiceSpec(params.spec)
-      // Each attempt is a different write. The remembered digest makes a repeated request harmless.
+      // Each attempt gets a new request id. A repeated request is still harmless, because the service stores a digest of the
+      // ensured spec.
       return await retry(
         () => attempt({ ...params, spec }, { ...context, requestId: nanoid() }),
         (error, retries) => {

@@ -1,4 +1,4 @@
-/** The method that reads the cluster's history. */
+/** The manager's handler for `events.list`, which returns the part of the cluster's event history that the caller may see. */
 
 import type { EventKind, StoredEvent } from '../../../model/event.js'
 import type { ClusterEvent, eventMethods } from '../../../protocol/contract/insight/events.js'

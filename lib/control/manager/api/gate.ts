@@ -1,4 +1,8 @@
-/** The one way to a method's handler, for links, local calls and streams alike: authorise, validate, route. */
+/**
+ * The entry point of the control API on every peer. All calls and streams pass through it, whether they come from this process or
+ * over a link (a connection from a peer or client). It authorises the caller, validates the parameters, and has rejections
+ * recorded in the audit trail. A manager then hands the call to its control server, while a worker relays it to a manager.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { decode, encode } from '../../../base/wire/codec.js'
@@ -29,7 +33,9 @@ export interface ApiGateDeps {
   readonly own: ControlCaller
 }
 
-/** Where a call comes from: this process, a link, or a manager that takes this peer for the leader. */
+/**
+ * Where a call comes from: this process, a link, or another manager that forwards it because it believes this peer is the leader.
+ */
 export type CallOrigin = 'process' | 'link' | 'forwarded'
 
 export class ApiGate {
@@ -50,7 +56,8 @@ export class ApiGate {
       let params = admit(method, input, requested.principal)
       let head = placed(method, requested)
       const { server, relay, own, admission } = this.#deps
-      // Renewals, locks and status probes never wait behind an app's reads and writes.
+      // Only ordinary calls queue when the manager is busy. Lease renewals, locks and status probes never wait behind an app's
+      // reads and writes.
       const admitted = server() && laneOf(wireNameOf(method)) === 'other' ? admission.enter(head.deadlineMs / 2) : undefined
       if (admitted !== undefined) {
         // A caller in this process may reuse its buffers as soon as the call returns.
@@ -88,12 +95,15 @@ export class ApiGate {
     }
   }
 
-  /** The first manager that a call reaches records its rejection, also one that comes from the leader. */
+  /** A rejection is audited once, by the first manager that the call reached, even if it was the leader that rejected it. */
   #auditorOf(origin: CallOrigin): ControlServer['audit'] | undefined {
     return origin === 'forwarded' ? undefined : this.#deps.server()?.audit
   }
 
-  /** The caller for this process. A manager has an operator's rights, unless a call asks to count as its node's. */
+  /**
+   * Returns the caller for this process's own calls. On a manager they have an operator's rights, unless a call sets `by` to act
+   * as a node.
+   */
   callerAs(self: () => { readonly role: 'manager' | 'worker'; readonly node: string }): ControlCaller {
     const principalOf = (by: string | undefined): Principal => {
       const { role, node } = self()
@@ -109,7 +119,10 @@ export class ApiGate {
   }
 }
 
-/** Returns the parameters with which the principal may call the method. Pure. */
+/**
+ * Authorises the principal (the authenticated caller), and returns the validated parameters. For a restricted method, it adds
+ * `restrictedTo`, so that the handler can limit what a non-operator may do.
+ */
 function admit<M extends AnyMethod>(methodName: M, input: unknown, principal: Principal): MethodParams<M> {
   const wireName = wireNameOf(methodName)
   // The role comes first, so that a caller without access learns nothing from the validation.
@@ -124,7 +137,10 @@ function admit<M extends AnyMethod>(methodName: M, input: unknown, principal: Pr
   return { ...params, restrictedTo: restrictedTo ?? principal.role }
 }
 
-/** Cuts the namespace to what the caller reaches, because a worker that relays the call does so with its own, wider rights. */
+/**
+ * Narrows the requested namespace to what the caller may access. This must happen here, because a worker relays the call with its
+ * own, wider rights.
+ */
 function placed<Head extends StreamHead & { readonly principal: Principal }>(method: AnyMethod, head: Head): Head {
   if (head.namespace === undefined) return head
   const { namespace, seesAll, node } = visibilityOf(head.principal, head.namespace, method)

@@ -7,12 +7,12 @@ import type { AnyMethod, MethodParams, MethodResult, StreamMethod } from '../../
 import type { Principal } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
 
-/** What a handler knows about its call. `within(view, context)` has the objects that the call may see. */
+/** What a handler knows about its call. `namespaceView(view, context)` returns the objects that the call may see. */
 export interface CallContext extends Visibility {
   readonly principal: Principal
-  /** The cluster's admin calls, and names no single namespace. */
+  /** True if a cluster admin makes the call without selecting one namespace. */
   readonly isClusterWide?: boolean
-  /** Goes into each command of the call. */
+  /** The audit entry, which is attached to each Raft command of the call. */
   readonly audit?: AuditFacts | undefined
   /** Makes a retried write apply exactly once. */
   readonly requestId: string
@@ -20,9 +20,12 @@ export interface CallContext extends Visibility {
   readonly fingerprints?: readonly number[]
   readonly deadlineMs: number
   readonly signal?: AbortSignal
-  /** The call is a write of this deploy or removal. */
+  /** Set if the call is one of the writes of this stack deploy or removal. */
   readonly deploy?: DeployFence | StackWrite | undefined
-  /** Set only by the leader itself: completes the command of a release's step. */
+  /**
+   * Set only when the leader itself executes a step of a stack deploy. It adds to the step's operations before they are
+   * submitted.
+   */
   readonly amend?: (ops: readonly Op[], requestId: string) => readonly Op[]
 }
 

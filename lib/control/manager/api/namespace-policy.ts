@@ -30,7 +30,10 @@ function violationsOf(view: StoreView, namespace: string, input: unknown): reado
   return [...isolation.specViolations(tenant, spec, resolved), ...isolation.callerViolations(tenant, spec, was)]
 }
 
-/** `namespaces.check`. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_OVER_QUOTA */
+/**
+ * Implements `namespaces.check`: lists the settings of a planned change that the namespace does not allow.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_OVER_QUOTA
+ */
 export function checkChange(
   view: StoreView,
   { namespace, principal }: CallContext,

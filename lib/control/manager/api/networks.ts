@@ -1,4 +1,7 @@
-/** The RPC methods for networks. */
+/**
+ * The manager's RPC handlers for networks. On a routed network each task has its own IP address, so creating one also chooses a
+ * subnet.
+ */
 
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { checkLabels } from '../../../model/nodes/check-node.js'

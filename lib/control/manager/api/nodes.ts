@@ -1,4 +1,4 @@
-/** The RPC methods for nodes. */
+/** The manager's RPC handlers that list, drain, label, promote, demote and remove nodes. */
 
 import { SkeinError } from '../../../base/errors.js'
 import { replacedError } from '../../../base/installation.js'
@@ -23,7 +23,7 @@ type NodeMethod = keyof typeof nodeMethods
 
 export function nodeHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<NodeMethod> {
   const { clock, store, survey } = deps
-  /** Asked once for each response. */
+  /** State that is not in the store, such as which nodes are unresponsive. It is read once per response. */
   const liveState = (): LiveClusterState => ({ ...deps, isSilent: deps.features().offers.unrecordedSilence() })
   const view = () => store.view()
   const present = (ref: string, { principal }: CallContext): Node =>

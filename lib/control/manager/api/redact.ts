@@ -1,4 +1,6 @@
-/** Takes out of a response what the caller's access key may not see. Handlers have already cut it to the namespace. Pure. */
+/**
+ * Redacts from a manager's response what the caller's access key may not see. The handlers have already filtered it by namespace.
+ */
 
 import { withoutValues } from '../../../model/tenants/hidden.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
@@ -35,7 +37,7 @@ export function redactionOf<M extends AnyMethod>(
   return isViewer ? (response) => withoutValues(ofNodes ? ofNodes(response) : response) as MethodResult<M> : ofNodes
 }
 
-/** Counts only the namespace's own tasks. A host's load would tell of the others. */
+/** Counts only the namespace's own tasks, and hides the host's load, which would reveal the activity of other namespaces. */
 function nodeFor(view: StoreView, namespace: string, node: Node): Node {
   const own = reservationsOf(view, node.id, (service) => namespaceOf(view.service(service) ?? { namespace: '' }) === namespace)
   return { ...node, ...own, load: undefined }

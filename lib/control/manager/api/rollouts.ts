@@ -1,4 +1,7 @@
-/** The RPC methods for rollouts, rollbacks and plans. */
+/**
+ * The manager's RPC handlers for controlling rollouts, rolling back and rebalancing, and for plans, which are dry runs of a
+ * change or a drain.
+ */
 
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'

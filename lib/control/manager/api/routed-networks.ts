@@ -1,4 +1,7 @@
-/** Chooses the subnets of routed networks, and presents their state. */
+/**
+ * Chooses the subnets of routed networks on the leader, and reports their state. On a routed network, each task has its own IP
+ * address, which other nodes reach over WireGuard. Its subnet must not overlap any range that a host already uses.
+ */
 
 import { isIPv4 } from 'node:net'
 import { SkeinError } from '../../../base/errors.js'
@@ -135,7 +138,9 @@ function subnetFromPool(view: StoreView, name: string, used: readonly UsedRange[
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'pool', reason: 'in-use', name })
 }
 
-/** A subnet can hide hosts that skein cannot see, such as those of a peered VPC. */
+/**
+ * Only an admin may choose a subnet, because it can shadow addresses that skein knows nothing of, such as those of a peered VPC.
+ */
 function requireAdmin(name: string, { principal }: CallContext): void {
   if (hasRole(principal, 'clusterAdmin')) return
   const message = `network ${name}: only the cluster's admin may choose the subnet of a routed network; leave it out`

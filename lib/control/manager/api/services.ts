@@ -1,4 +1,7 @@
-/** The RPC methods for services. */
+/**
+ * The manager's RPC handlers for services. A write validates the spec and submits one Raft command. The orchestrator then changes
+ * the tasks to match.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
@@ -75,7 +78,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       await pauseIfLarge(inputSpec)
       const record = find(ref, context)
       checkName(record, inputSpec)
-      // The leader has checked the writes of a release when it was submitted.
+      // `amend` marks a step of a stack deploy, which the leader already checked when the deploy was submitted.
       if (context.amend === undefined && !isOnlyScaled(record.spec, inputSpec)) rejectStopped(record)
       const write = {
         service: record.id,
@@ -165,7 +168,10 @@ function refsOf({ id, spec }: ServiceRecord): readonly string[] {
   return [spec.name, ...Array.from(id, (_, at) => id.slice(0, at + 1))]
 }
 
-/** Takes from the holders what `spec` wants. A holder that has none of it stays as it is. */
+/**
+ * Implements `takeFrom`: removes from the `holders` services the routes and ports that `spec` claims. A holder without such a
+ * conflict is left unchanged.
+ */
 function releases(view: StoreView, holders: readonly string[], taker: ServiceRecord, spec: ServiceSpec): readonly Op[] {
   if (holders.length === 0) return []
   if (levelOf(view.cluster) < 5)
@@ -185,7 +191,10 @@ function releases(view: StoreView, holders: readonly string[], taker: ServiceRec
   )
 }
 
-/** A rollback would restore the taker's earlier spec, and leave the routes and ports to nobody. */
+/**
+ * Rejects `takeFrom` together with a rollout. A rollback would restore the taker's earlier spec, and no service would have the
+ * routes and ports.
+ */
 function rejectRollout(view: StoreView, { id, rollout }: ServiceRecord, spec: ServiceSpec): void {
   const [write] = resolveServiceOps(view, [{ op: 'service.update', id, spec }])
   if (!(write?.op === 'service.write' && write.isNewSpec) && (rollout === undefined || hasEnded(rollout))) return
@@ -236,13 +245,13 @@ async function changeSpec(
   )
 }
 
-/** Docker's clients also change the note with a scale. */
+/** True if the specs differ at most in their replica count. `note` is ignored, because Docker clients change it when they scale. */
 function isOnlyScaled({ note: _was, ...was }: ServiceSpec, { note: _now, ...spec }: ServiceSpec): boolean {
   if (was.mode === 'global' || spec.mode?.replicas === undefined) return isDeepStrictEqual(was, spec)
   return isDeepStrictEqual({ ...was, mode: { ...was.mode, replicas: spec.mode.replicas } }, spec)
 }
 
-/** Its caller, or its service, would wait for it forever. */
+/** A one-off job cannot be stopped, because its caller or its service would wait for it forever. */
 function rejectOneOff(spec: ServiceSpec): void {
   if (!isOneOff(spec)) return
   const message = `${spec.name} is a one-off job, which cannot be stopped; end it with skein service rm ${spec.name}`

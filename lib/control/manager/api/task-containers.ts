@@ -1,4 +1,7 @@
-/** The method `tasks.containers`: asks the engines on which a service's tasks have run. */
+/**
+ * The manager's handler for `tasks.containers`. It lists a service's containers by asking the Docker engine of each node on which
+ * its tasks have run.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { nodeLevelOf } from '../../../model/level.js'

@@ -52,7 +52,10 @@ export function taskHandlers(
   }
 }
 
-/** A service's name stands for its first replica that does not work, or else for its first. */
+/**
+ * Resolves `ref` to a task. For a service name, picks the first replica that is not running or is failing, or else the first
+ * replica.
+ */
 function taskToExplain(view: NamespaceView, ref: string): TaskRecord {
   const service = view.serviceByName(ref)
   if (service === undefined) return findTask(view, ref)
@@ -67,6 +70,10 @@ function taskToExplain(view: NamespaceView, ref: string): TaskRecord {
   })
 }
 
+/**
+ * How far each node has reported on these tasks, and the gaps during which it could not observe them. A waiting client needs both
+ * to know that a task has stayed up.
+ */
 function reportsOn(deps: ControlDeps, tasks: readonly TaskRecord[]): Pick<TaskPage, 'reportedUntilMs' | 'gaps'> {
   const [view, allReports] = [deps.store.view(), deps.reports()]
   if (!allReports?.assumedUntilMs) return { reportedUntilMs: [] }

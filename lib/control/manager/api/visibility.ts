@@ -35,7 +35,10 @@ export function rejectForeign(principal: Principal, namespace: string, method: A
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: principal.role, verb: wireNameOf(method) })
 }
 
-/** Callers choose their request ids. Under the same id, no namespace gets the outcome of another's request, or of a namesake's. */
+/**
+ * Scopes a request id to a namespace. Callers choose their own ids, so they could otherwise get the stored result of a request
+ * from another namespace, or from an earlier namespace of the same name.
+ */
 export function requestIdIn(view: Pick<StoreView, 'namespace'>, namespace: string, requestId: string): string {
   if (namespace === defaultNamespace) return requestId
   const id = view.namespace(namespace)?.id

@@ -1,4 +1,7 @@
-/** The `watch` stream, which any manager serves from its own tables. */
+/**
+ * The `watch` stream of changes, which any manager serves from its own tables. A `mark` event carries only the current version. A
+ * `resync` event tells the reader that it has missed changes.
+ */
 
 import { assert } from '../../../base/assert.js'
 import { SkeinError } from '../../../base/errors.js'
@@ -37,7 +40,7 @@ export async function* watch(
   const checkNamespace = guardOf(deps, visibility.namespace, since)
   let isBegun = false
   for await (const change of changes) {
-    // A snapshot brings no changes, so the store cannot end the watch if it lacks the namespace.
+    // Installing a Raft snapshot emits no individual changes, so check here whether the namespace has been removed.
     if (change.type === 'mark' || change.type === 'resync') checkNamespace()
     // Without a leader, this manager cannot confirm that nothing changed. The first mark only gives the starting version.
     if (isBegun && change.type === 'mark' && deps.leaderNode() === undefined) continue

@@ -1,4 +1,8 @@
-/** The handlers' write access to the store. */
+/**
+ * Submits the RPC handlers' writes as Raft commands. A write that belongs to a stack deploy also carries the deploy's `place`,
+ * its position in the order of deploys. That acts as a fencing token: the store rejects the write if a later deploy has overtaken
+ * this one.
+ */
 
 import { levelOf } from '../../../model/level.js'
 import { fencesLevel } from '../../../model/stacks/release.js'
@@ -41,7 +45,7 @@ export function callerName(view: StoreView, { principal: { name = '' } }: CallCo
 /** A label may hold any text, but no deploy has a stack with a longer name. */
 const stackCharsMax = 256
 
-/** Informs the stack's fence of a write that has no place in line. Nothing below level 6. */
+/** Records, for deploy fencing, a write to a stack that has no `place`. Returns nothing below feature level 6. */
 export function stackOps(
   view: StoreView,
   op: Extract<Op['op'], `stack.${string}`>,
@@ -52,7 +56,9 @@ export function stackOps(
   return [{ op, stack, ...inNamespace(context.namespace), by: callerName(view, context) }]
 }
 
-/** For a write that only repeats what the cluster has. An overtaken deploy may still find the stack equal to its files. */
+/**
+ * Exempts from fencing a write that changes nothing. A deploy that was overtaken may still find that the stack matches its files.
+ */
 export function withoutDeployFence({ deploy: _, ...context }: CallContext): CallContext {
   return context
 }

@@ -1,4 +1,8 @@
-/** A manager's part in the audit trail. Nothing is recorded below `auditLevel`. */
+/**
+ * Records calls in the audit trail, on every manager. A change's entry is stored by the same Raft command as the change. Methods
+ * with the policy `always` are recorded before they run, and rejections afterwards. Nothing is recorded below feature level
+ * `auditLevel`.
+ */
 import { nanoid } from 'nanoid'
 import { levelOf } from '../../../model/level.js'
 import { type AuditFacts, auditLevel } from '../../../model/tenants/audit.js'

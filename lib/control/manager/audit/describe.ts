@@ -39,7 +39,7 @@ const charsMax = 120
 export function auditingOf(method: AnyMethod, params: unknown): AuditPolicy {
   const { audit, effect, access, keyRole } = traitsOf(method)
   if (audit !== undefined) return typeof audit === 'string' ? audit : audit.choose(params as never)
-  // Apps and agents write all the time, and would leave no room for what people do.
+  // Apps and node agents write all the time, and their entries would crowd out the actions of people.
   return effect === 'write' && access !== 'agents' && keyRole !== 'coordinator' ? 'changes' : 'refusals'
 }
 
@@ -102,7 +102,10 @@ export function describeRejection(
   return { ...fields, detail: [fields.detail, cause].filter(Boolean).join(', '), error: code }
 }
 
-/** `stacks.get` also asks for the names of the stack's secrets, and does without them for a viewer. */
+/**
+ * True for a viewer's read by stack label. `stacks.get` also tries to list the stack's secrets, and for a viewer that rejection
+ * is expected.
+ */
 function isReadOfStack(method: AnyMethod, params: unknown, { key }: Principal): boolean {
   const { filter } = (params ?? {}) as { readonly filter?: { readonly labels?: unknown } }
   return traitsOf(method).effect === 'read' && key?.role === 'viewer' && stackLabel in Object(filter?.labels)

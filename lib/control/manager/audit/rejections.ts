@@ -1,4 +1,7 @@
-/** Brings this manager's rejections to the audit trail. However many calls are refused, it has one small command under way. */
+/**
+ * Writes the calls that this manager has rejected to the audit trail. They are batched in rounds, so only one small Raft command
+ * is in flight however many calls are rejected.
+ */
 import { nanoid } from 'nanoid'
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
@@ -74,7 +77,10 @@ export class RejectionRecorder {
   }
 }
 
-/** Counts equal rejections in one entry. Past a limit, it keeps only who was refused, and past the next only how often. */
+/**
+ * Adds a rejection to the batch. Identical ones share an entry with a count. Beyond `entriesPerCaller` only the caller is kept,
+ * and beyond `callersMax` only the count.
+ */
 function gather(callers: Round['callers'], fields: AuditFacts): void {
   const isCrowded = callers.size >= callersMax && !callers.has(fields.by)
   const [by, from, where] = isCrowded ? ['other callers', '', undefined] : [fields.by, fields.from, inNamespace(fields.namespace)]

@@ -1,4 +1,8 @@
-/** The one loop of the leader's controllers. It wakes, retries, stops and reports, so that a controller states only its round. */
+/**
+ * The reconcile loop shared by the leader's controllers. A controller maintains one thing while its manager leads, such as the
+ * keyring. It declares what wakes it, and what one round (one reconcile pass) does. The loop runs one round at a time, retries
+ * errors with backoff, and tracks persistent failures in `health`.
+ */
 
 import { setMaxListeners } from 'node:events'
 import type { Clock } from '../../../base/clock.js'
@@ -19,13 +23,16 @@ export interface ControllerDeps {
 
 export interface ControllerSpec {
   readonly name: string
-  /** The changes that call for a round. A function sees every change. A snapshot always calls for a round. */
+  /**
+   * The kinds of store change that trigger a round, or a predicate that is called for every change. Installing a Raft snapshot
+   * always triggers a round.
+   */
   readonly wakeOn?: readonly RecordChange['kind'][] | ((change: RecordChange) => boolean)
-  /** Follows other causes of a round, such as `store.onWrite`. Returns the functions that unsubscribe. */
+  /** Subscribes to other triggers, such as `store.onWrite`. Returns the functions that unsubscribe. */
   subscribe?(wake: (afterMs?: number) => void): readonly (() => void)[]
-  /** The pause before the first round, and after a change. Without it, a round waits for no timer. */
+  /** The delay before the first round and after a change, so that several changes share one round. By default there is none. */
   readonly gatherMs?: number
-  /** The pause after an error. It grows while a fault repeats. Default 1 s. */
+  /** The delay after an error. It grows while unexpected errors repeat. Default 1 s. */
   readonly retryMs?: number
   round(round: ControllerRound): NextRound | Promise<NextRound>
 }
@@ -107,7 +114,10 @@ export class ControllerLoop implements Controller {
     if (ops.length > 0) await this.#deps.store.submit(ops, { by: 'leader', signal: this.signal })
   }
 
-  /** Runs a job beside the rounds, unless a job with this key runs. If the job throws, a round follows, which may spawn it again. */
+  /**
+   * Runs a background job, unless one with this key is already running. If the job throws, a round follows, which may spawn it
+   * again.
+   */
   readonly spawn = (key: unknown, work: () => Promise<unknown>): void => {
     if (this.signal.aborted || this.#jobs.has(key)) return
     const ended = (): void => {
@@ -179,7 +189,7 @@ export class ControllerLoop implements Controller {
     this.#plan(next)
   }
 
-  /** Changes do not shorten the pause of a repeating fault, because the failing round itself may cause them. */
+  /** Once failures repeat, changes no longer cut the backoff short, because the failing round itself may cause them. */
   readonly #roundFailed = (error: unknown): void => {
     const pauseMs = this.#recordError(error, this)
     this.#plan(this.health.isRepeating ? { restMs: pauseMs } : { againMs: pauseMs })

@@ -43,7 +43,10 @@ const linesMax = 10
 /** A node that takes longer would delay the other events, so the failure is recorded without its output. */
 const linesWithinMs = 2_000
 
-/** Records the events that apply cannot derive: this leader's election, failed tasks with their last output, moves, and changes of readiness. */
+/**
+ * A controller on the leader that records the cluster events which the store cannot derive when it applies a command: this
+ * leader's election, failed tasks with their last output, tasks that moved to another node, and changes of readiness.
+ */
 export class EventRecorder {
   readonly loop: ControllerLoop
   readonly #deps: EventRecorderDeps

@@ -3,7 +3,10 @@ import { type ControllerDeps, type ControllerLoop, controllerLoop } from './cont
 import type { ControllerHealth } from './health.js'
 import type { Controller } from './leadership.js'
 
-/** Runs controllers that do not depend on each other. A controller that throws in its making or its start is made again later. */
+/**
+ * Runs those of the leader's controllers (background reconcile loops) that do not depend on each other. If creating or starting
+ * one throws, it is retried later.
+ */
 export class ControllerGroup implements Controller {
   readonly name = 'group'
   readonly #unstarted: Set<() => Controller>
@@ -22,7 +25,7 @@ export class ControllerGroup implements Controller {
     this.#startup.start()
   }
 
-  /** All stop at once, so that a slow controller keeps no other at work after the term. */
+  /** Stops all controllers concurrently, so that a slow one does not keep the others running after leadership has ended. */
   stop(): Promise<void> {
     return settleAll([this.#startup, ...this.#running.toReversed()].map(async (each) => await each.stop()))
   }

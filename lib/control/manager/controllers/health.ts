@@ -1,16 +1,20 @@
+/**
+ * Tracks the failures of one of the leader's controllers (background reconcile loops), to compute its backoff and report
+ * persistent errors. A fault is an unexpected error: one that is not explained by an unresponsive node, a container engine, a
+ * lost quorum or a concurrent write.
+ */
 import type { Clock } from '../../../base/clock.js'
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import { retryClassOf } from '../../../base/retry.js'
 
-/** A shorter series of faults may be a race with a user's command. */
+/** How long faults must repeat before they are reported. A shorter series may be a race with a user's command. */
 const lastingMs = 30_000
-/** A longer pause would delay the work after the cause has gone. */
+/** The longest backoff. More would delay the work after the cause has gone. */
 const pauseMaxMs = 30_000
 /** This many faults in a row are retried like ordinary errors. */
 const patientFaults = 2
 
-/** Follows a controller's faults: those errors that neither a silent node, an engine, a lost quorum nor a concurrent write explains. */
 export class ControllerHealth {
   readonly name: string
   /** True after a success in this term, until the next fault. */
@@ -55,7 +59,10 @@ export class ControllerHealth {
   }
 }
 
-/** True for an error that is no fault. A controller should rethrow any other, so that a lasting failure is listed. */
+/**
+ * True for an expected error, which is not a fault. A controller should rethrow any other, so that a persistent failure is
+ * reported as a problem.
+ */
 export function isOrdinary(error: unknown): boolean {
   if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) return error.detail.what === 'level' || error.detail.what === 'engine'
   return (

@@ -5,7 +5,10 @@ import type { Controller } from './leadership.js'
 /** The longest time between checks. Timers pause while a host is suspended, but the wall clock advances. */
 const checkIntervalMs = 60_000
 
-/** Creates the first datagram keys and rotates them on schedule, or sooner after a node is removed. */
+/**
+ * Runs on the leader. Creates the first keys that protect the peers' UDP datagrams, and rotates them on schedule, or sooner after
+ * a node is removed.
+ */
 export function keyringController(deps: ControllerDeps, join: Pick<JoinServer, 'rotationDueInMs' | 'rotateKeyring'>): Controller {
   /** The deadline of the next rotation on the monotonic clock. Setting the wall clock back must not postpone a rotation. */
   let dueMs = Number.POSITIVE_INFINITY

@@ -1,22 +1,25 @@
-/** Builds the operation that raises the cluster's level. Pure. */
+/** Builds the store operation that raises the cluster's feature level, which is the set of features that all managers support. */
 import type { Op } from '../../../protocol/store/command.js'
 
 export interface LevelOpInput {
   /** The cluster's level so far. */
   readonly from: number
   readonly wallMs: number
-  /** The leader's option `expect`. */
+  /** The leader's `expect` option: the number of managers that the cluster should have. */
   readonly expect: number | undefined
-  /** A founder has no directory, so an earlier cluster with the same apps may have ended without a trace. */
+  /**
+   * True if a manager that bootstrapped the cluster has no data directory. An earlier cluster with the same apps may then have
+   * vanished, so fencing tokens start from the wall clock.
+   */
   readonly isEphemeral: boolean
 }
 
-/** The first level with fences. */
+/** The first feature level with fencing tokens. */
 const fencesLevel = 3
-/** The first level whose managers apply the fields of a founding. */
+/** The first feature level whose managers apply `expect` and `fencesFromMs`. */
 const bootstrapFieldsLevel = 5
 
-/** The fields travel with the level, so that no fence is granted before its base is set. */
+/** The fields are set by the same operation as the level, so that no fencing token is issued before its starting value is set. */
 export function levelOp(level: number, { from, wallMs, expect, isEphemeral }: LevelOpInput): Op {
   if (level < bootstrapFieldsLevel) return { op: 'cluster.level', level }
   const fences = isEphemeral && from < fencesLevel && { fencesFromMs: wallMs }

@@ -31,7 +31,11 @@ const gatherMs = 50
 /** The pause between probes of moved tasks. A longer one slows each move of a drain. */
 const arrivalMs = 200
 
-/** Connects to the routed ports of unproven versions and moved tasks until they accept. A silent node delays only its own services. */
+/**
+ * A controller on the leader that checks whether new tasks accept connections on their routed ports. It probes, through each
+ * task's node, service versions that have not accepted a connection yet (unproven) and tasks that have just moved (arrivals), and
+ * records the results. Each service has its own job, so an unresponsive node delays only its own services.
+ */
 export class PortWatch {
   readonly loop: ControllerLoop
   readonly #deps: PortWatchDeps

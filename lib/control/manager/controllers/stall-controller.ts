@@ -5,7 +5,10 @@ import type { ManagerOptions } from '../options.js'
 import { type ControllerDeps, controllerLoop } from './controller.js'
 import type { Controller } from './leadership.js'
 
-/** Records which nodes report a stalled disk, because the planners read only the replicated tables. */
+/**
+ * Runs on the leader, and copies the nodes' reports of a stalled disk into the store, because the orchestrator reads only the
+ * replicated tables.
+ */
 export function stallController(deps: ControllerDeps, { load, onLoad }: ManagerOptions): Controller {
   return controllerLoop(deps, {
     name: 'stalled disks',

@@ -1,4 +1,7 @@
-/** Refuses the changes of role that failed dials make dangerous. Each refusal rests on a new dial, so a repair counts at once. */
+/**
+ * Rejects promotions, demotions and removals that network problems would make dangerous. A dial is a test connection from one
+ * node to another. Failed dials are repeated before a rejection, so a repair takes effect at once.
+ */
 import { SkeinError } from '../../../base/errors.js'
 import { describeCut, dialRemedy } from '../../../model/nodes/dials.js'
 import type { Node } from '../../../model/nodes/node.js'
@@ -11,7 +14,10 @@ interface GuardDeps {
   load(node: string): LoadSignals | undefined
 }
 
-/** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+/**
+ * Checks that a node accepts connections, as a manager must.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
 export async function checkDiallable(deps: GuardDeps, node: Node): Promise<void> {
   const { survey } = deps
   const last = survey.book.dialOf(node.id)
@@ -23,7 +29,10 @@ export async function checkDiallable(deps: GuardDeps, node: Node): Promise<void>
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node cannot be dialled', reason: 'node-unavailable' })
 }
 
-/** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+/**
+ * Checks that enough of the other voters can reach each other to keep a quorum without this node.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
 export async function checkOthersLinked(deps: GuardDeps, view: StoreView, { id, name }: Node): Promise<void> {
   const { survey } = deps
   await Promise.all([...new Set(survey.fatalCuts(id).flat())].map((each) => survey.runRound(each)))

@@ -1,7 +1,8 @@
 /**
- * The results of dials, and which node is due for a round. Pure.
+ * Stores the results of the cluster's connectivity checks, and decides which node is checked next.
  *
- * In its round a node dials the hubs, which are the voters and a few standby managers. The leader dials each node that is no hub.
+ * A dial is a test connection from one node to another. The hubs are the Raft voters and a few standby managers. In a node's
+ * round, it dials the hubs, and the leader dials it unless it is a hub itself.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { type DialResult, isFailed } from '../../../model/nodes/dials.js'
@@ -18,7 +19,10 @@ interface Round {
 
 /** The shortest time between the rounds of a node without failures. It grows by a second for each node beyond 30. */
 const periodMs = 30_000
-/** The hubs try each other in every round, so another node's good dials of them last this long. Each costs both ends about 10 ms. */
+/**
+ * How long an ordinary node's successful dials of the hubs stay valid. The hubs still dial each other in every round. A dial
+ * costs both ends about 10 ms.
+ */
 const hubDialsLastMs = 150_000
 /** After a failure the rounds come this many times as often, so that a repair shows soon. */
 const haste = 3
@@ -35,7 +39,7 @@ export class DialResults {
   #hubs: readonly string[] = []
   #hubStamp = ''
   #sites: ReadonlyMap<string, DialNode> = new Map()
-  /** The nodes whose dials are notable. */
+  /** The hubs, and the nodes that are involved in a failed dial. */
   #notableNodes: ReadonlySet<string> = new Set()
   #notable: readonly DialResult[] | undefined
 
@@ -77,7 +81,10 @@ export class DialResults {
     return this.#hubs.includes(node)
   }
 
-  /** See `DialReport.dials`. The same array is returned until something changes. */
+  /**
+   * The results worth reporting: those among the hubs and the nodes with failures. The same array is returned until something
+   * changes.
+   */
   get notable(): readonly DialResult[] {
     if (this.#notable !== undefined) return this.#notable
     const all = [...this.#dials.values()].filter(({ from, to }) => !this.isHub(to) || this.#isUp(from))

@@ -1,4 +1,8 @@
-/** Has the nodes try each other's addresses. The leader runs the survey, and sends its results to the other hubs. */
+/**
+ * Checks regularly that nodes can connect to each other, so that a firewall or a wrong address is noticed before it costs the
+ * quorum. A dial is one test connection. Every node dials the hubs, which are the Raft voters and a few standby managers. The
+ * leader runs this survey, and sends its results to the other hubs.
+ */
 import * as v from 'valibot'
 import { everyShared } from '../../../base/async/shared-intervals.js'
 import type { Clock } from '../../../base/clock.js'
@@ -59,7 +63,7 @@ export class DialSurvey {
   readonly #deps: SurveyDeps
   readonly #results = new DialResults()
   #hubs: readonly Node[] = []
-  /** The voters that the book knows. Undefined once a node has changed. */
+  /** The voters for which `#results` was last updated. Undefined once a node has changed. */
   #followed: string | undefined
   #shared: readonly DialResult[] | undefined
   #undo: (() => void)[] = []
@@ -87,6 +91,7 @@ export class DialSurvey {
     for (const undo of this.#undo.splice(0)) undo()
   }
 
+  /** The dial results, first brought up to date with the current nodes and voters. */
   get book(): DialResults {
     const voters = this.#deps.voters()
     if (this.#followed === voters.join()) return this.#results
@@ -105,7 +110,7 @@ export class DialSurvey {
 
   quorum(): Status['quorum'] {
     const [voters, responsive] = [this.#deps.voters(), this.#deps.responsive()]
-    // Every status asks, so this does not wait for the book to follow the records.
+    // Every status call comes here, so use the results as they are, without the update that `book` does.
     const { cut, unknown } = evaluatePairs(voters, this.#results.notable)
     const working = this.#working()
     const mayLose = Math.max(0, failureTolerance(voters.length, working, cut))
@@ -126,7 +131,7 @@ export class DialSurvey {
     return this.#deps.responsive().filter((id) => !isStalled(this.#deps.load(id)))
   }
 
-  /** The cut pairs, if they would cost the quorum once this node has lost its vote. */
+  /** The pairs of voters that cannot reach each other, if they would break the quorum once `node` has lost its vote. */
   fatalCuts(node: string): readonly NodePair[] {
     const { voters, responsive } = this.#deps
     if (!responsive().includes(node)) return []
@@ -135,12 +140,18 @@ export class DialSurvey {
     return failureTolerance(voters().length - 1, staying, cut) < 0 ? cut : []
   }
 
-  /** Whether this manager's dial of the address failed while its node ran. A refusal there is then no sign of death. */
+  /**
+   * True if this manager failed to dial the address while its node was running. A refused connection there does not show that the
+   * node has died.
+   */
   isClosed(address: string): boolean {
     return this.#results.notable.some((dial) => dial.address === address && dial.from === this.#deps.node && isFailed(dial))
   }
 
-  /** Dials now. Beside a leader of an older release this manager does so itself, because that is when upgrades ask. */
+  /**
+   * Dials now and returns the results. A follower forwards this to the leader, unless the leader's release has no survey. It then
+   * dials by itself, because upgrades need the report in exactly that situation.
+   */
   async report(head: CallHead): Promise<DialReport> {
     const { node: self, store, clock, leaderNode, forward, responsive } = this.#deps
     const leader = leaderNode()

@@ -1,4 +1,7 @@
-/** Has the nodes with an engine check their hosts, and records the findings for the list of problems. */
+/**
+ * The handler for `hosts.check`. It asks each ready node that has a container engine to check its host's permissions, firewall
+ * and name resolution. The findings are stored, so that they appear among the cluster's problems.
+ */
 
 import { messageOf } from '../../../base/errors.js'
 import { hostReasonOf } from '../../../model/legacy-text/host.js'

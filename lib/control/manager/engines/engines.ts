@@ -1,3 +1,7 @@
+/**
+ * Lets the leader call the container engine (Docker or Podman) of any node, through that node's peer, for example to look up an
+ * image or inspect a volume. Every call has a timeout, and its response is validated.
+ */
 import * as v from 'valibot'
 import { abortable } from '../../../base/async/abort.js'
 import { anySignal } from '../../../base/async/any-signal.js'

@@ -11,7 +11,8 @@ export async function prepareSpec({ store, features }: ControlDeps, write: SpecW
   const isRetry = view.outcomeOf(context.requestId) !== undefined
   rejectUnsent(spec.task)
   if (!isRetry) {
-    // First, because isolation would advise opening `drivers`. That allows processes on the hosts, and still no remote driver.
+    // Check this first. The isolation error would advise allowing `drivers`, which permits processes on the hosts but still no
+    // remote driver.
     rejectUnsupportedOnRemote(view, context.namespace, spec)
     rejectClosedSpec(view, context.namespace, spec)
   }

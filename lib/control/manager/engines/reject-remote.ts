@@ -1,4 +1,7 @@
-/** The leader's check of a spec that names a `remote` driver. */
+/**
+ * Rejects, on the leader, a spec with settings that its `remote` driver does not support. Such a driver runs tasks outside the
+ * node's own host.
+ */
 
 import { abilitiesOf, driverOf } from '../../../model/nodes/driver-abilities.js'
 import { remoteAbilitiesIn } from '../../../model/nodes/driver-status.js'

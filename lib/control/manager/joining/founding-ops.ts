@@ -1,4 +1,7 @@
-/** The first command of a new cluster: it creates the cluster record and the founding managers. Pure. */
+/**
+ * The first Raft command of a new cluster. It creates the records of the cluster and of the managers that bootstrap it (the
+ * founders).
+ */
 import { releaseLevel } from '../../../base/version.js'
 import { defaultClusterSettings } from '../../../model/cluster.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -14,7 +17,7 @@ export function foundingOps(
   const isEphemeral = members.some((member) => member.isEphemeral === true)
   return [
     { op: 'cluster.found', id: cluster, access, settings: defaultClusterSettings },
-    // A sole founder knows that all managers support its level.
+    // With a single founder, the feature level can be set at once, because no other manager could be older.
     ...(members.length === 1 ? [levelOp(releaseLevel, { ...fields, from: 1, isEphemeral })] : []),
     ...members.flatMap(({ certificate, ...member }) => [
       { op: 'node.create', role: 'manager', ...member } as const,

@@ -1,3 +1,8 @@
+/**
+ * The cluster's certificate authority, which runs on every manager. It also rotates the join tokens, the root certificates and
+ * the datagram keys, all of which are stored in the cluster record's `access` field. A caller proves that it has its private key
+ * with a signature that includes `binding`, a value unique to its connection.
+ */
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { type Random, randomBelow } from '../../../base/random.js'
 import { type ClusterRecord, isNodeRejected, rejectedNodes } from '../../../model/cluster.js'
@@ -210,8 +215,9 @@ export class JoinServer implements JoinApi {
   }
 
   /**
-   * Trust data for one caller. The datagram keys are included for members only.
-   * @throws {SkeinError} ERR_SKEIN_PRECONDITION while the cluster is being founded
+   * The root certificates and revoked nodes that a caller needs to verify other peers. The datagram keys are included for members
+   * only.
+   * @throws {SkeinError} ERR_SKEIN_PRECONDITION while the cluster is bootstrapping
    */
   trust(to: 'member' | 'stranger'): TrustUpdate {
     const cluster = this.#cluster()
@@ -444,7 +450,7 @@ function checkProof(
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: 'newcomer', verb: `join.${purpose}` })
 }
 
-/** A host that was installed anew finds its name taken by its own earlier node. */
+/** Adds advice to a name conflict, because a reinstalled host finds its name taken by its own earlier node. */
 function withWayToName(error: unknown, holder: Node | undefined, id: string): unknown {
   if (holder === undefined || holder.id === id || !isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS')) return error
   const command = `skein node rm ${holder.state === 'down' ? '' : '--force '}${holder.name}`

@@ -1,4 +1,8 @@
-/** The links of access keys to one manager: admits them, ends them with their keys, and reports their use. */
+/**
+ * Manages the connections (links) that clients open to this manager with an access key. It admits them, closes them when their
+ * key is revoked or expires, and records the hour in which each key was last used. An access key pins an anchor: a key pair
+ * through which the client verifies the cluster's root certificates.
+ */
 import { nanoid } from 'nanoid'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
@@ -93,14 +97,17 @@ export class KeyLinks implements KeyDesk {
     return undefined
   }
 
-  /** Closes the links. A peer that goes on as a worker has no records by which to end them. */
+  /** Closes the links, because a demoted peer has no key records and would not notice a revocation. */
   stop(): void {
     this.#isStopped = true
     this.#cancelChecks?.()
     for (const link of this.#deps.pool.linksOfRole('key')) link.close('the peer is no longer a manager')
   }
 
-  /** An unknown key has no name and no namespace, and anybody can make any number of them. */
+  /**
+   * Audits a rejected connection. Unknown keys are skipped: they have no name or namespace, and anybody can generate any number
+   * of them.
+   */
   #audit(fingerprint: string, remote: string, { code, detail }: Rejection): void {
     const key = this.holder(fingerprint)
     if (key === undefined) return

@@ -54,9 +54,9 @@ async function featuresHandedOver({ features }: DepartureDeps): Promise<void> {
 }
 
 /**
- * Hands leadership over, then stays until the leader has taken this manager's vote. The change needs a majority of the present
- * voters, so managers that stop together must not leave before it. Never rejects.
- * @param floor See `voterFloor`.
+ * Transfers leadership, then waits until the leader has demoted this manager to a non-voter. The change needs a majority of the
+ * current voters, so managers that stop together must not exit before it. Never rejects.
+ * @param floor The minimum number of voters. If undefined, this manager keeps its vote.
  */
 export async function giveUpVote(deps: DepartureDeps, floor: number | undefined): Promise<void> {
   const { clock } = deps
@@ -83,7 +83,7 @@ async function promoteStandby(deps: DepartureDeps, endMs: number): Promise<void>
   }
 }
 
-/** Leaders of earlier releases take no votes. */
+/** Leaders below this feature level do not demote a stopping manager. */
 const votesLevel = 5
 
 export function mayLoseVote(deps: DepartureDeps, floor: number): boolean {

@@ -1,4 +1,7 @@
-/** A manager's own vote during a deploy: it waits for the vote when it starts, and offers it back as soon as it begins to stop. */
+/**
+ * Keeps the quorum safe while managers are replaced one by one, as in a rolling deploy of an app that embeds skein. A starting
+ * manager waits until it is a Raft voter. A stopping manager tells the leader at once, so that the leader can demote it.
+ */
 
 import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -9,7 +12,7 @@ import type { FeatureDeps } from '../feature-list.js'
 import { isVoteSettled } from './votes.js'
 
 interface OwnVoteDeps extends Pick<FeatureDeps, 'clock' | 'logger' | 'node' | 'pool' | 'raft' | 'store' | 'leaderNode'> {
-  /** See `voterFloor`. */
+  /** The number of voters above which absent managers lose their vote. Undefined without the `expect` option. */
   floor(): number | undefined
   readonly hasStandbys: boolean
 }
@@ -44,7 +47,10 @@ export class OwnVote {
     return own !== undefined && (this.#isAnnounced || announcesStop(own, floor(), levelOf(store.view().cluster)))
   }
 
-  /** Keeps the record's flag current, which also clears that of the previous process. Returns a function that stops this. */
+  /**
+   * Keeps `Node.isStopping` up to date, which also clears a flag that the previous process left. Returns a function that stops
+   * this.
+   */
   start(): () => void {
     const unsubscribe = this.#deps.store.onChange(() => this.#publishIfStale())
     this.#publishIfStale()
@@ -66,7 +72,10 @@ export class OwnVote {
     this.resign()
   }
 
-  /** Resolves once `isVoteSettled` holds, or after `settleWithinMs`. Never rejects. @param isNew False after a restart. */
+  /**
+   * Resolves once this manager votes and any voters that it replaces are demoted, or after `settleWithinMs`. Never rejects.
+   * @param isNew False after a restart.
+   */
   async settled(isNew: boolean, signal: AbortSignal): Promise<void> {
     const { clock, raft, logger, hasStandbys } = this.#deps
     const [floor, { id, conf }] = [this.#deps.floor(), raft.status()]

@@ -1,4 +1,4 @@
-/** What a manager without a leader logs. Pure. */
+/** Builds the log message of a manager that has no leader: which voters are missing, and how to recover. */
 import type { Node } from '../../../model/nodes/node.js'
 
 export const reportLossEveryMs = 30_000

@@ -7,7 +7,7 @@ import type { VotesStep } from './votes.js'
 
 export interface RoleControllerDeps extends ControllerDeps {
   readonly raft: Pick<RaftRunner, 'status' | 'changeConf' | 'transferLeadership'>
-  /** As in `RolesView`. */
+  /** `all`: every manager votes once it has caught up. `chosen`: `voters` picks which ones do. */
   readonly votes: RolesView['votes']
   readonly voters?: Pick<VoterController, 'check'>
 }

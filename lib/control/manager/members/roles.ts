@@ -1,3 +1,7 @@
+/**
+ * Plans, on the leader, the Raft membership changes that follow when managers join, are promoted or are demoted. "Thesis" refers
+ * to Ongaro's dissertation on Raft.
+ */
 import type { ConfChangeSingle, ConfState } from '../../../raft/core/state.js'
 
 /** The fields of a manager's record that matter for Raft membership. */

@@ -24,7 +24,7 @@ export interface VoterControllerDeps {
   /** The option `managers`. */
   readonly votersWanted: number | undefined
   readonly electionMs: number
-  /** See `voterFloor`. */
+  /** The number of voters above which absent managers lose their vote. Undefined without the `expect` option. */
   floor(): number | undefined
   /** Whether this leader is stopping. Just after a restart, its record still describes the previous process. */
   isStopping(): boolean
@@ -44,7 +44,10 @@ export type ManagerRecord = Node & { readonly raftId: number }
 const stableElections = 2
 const deadElections = 30
 
-/** Follows the managers' presence during one term, and proposes to `roleController` which of them vote. */
+/**
+ * Tracks on the leader which managers are responsive, stopping or gone, and proposes the next change of voters to
+ * `roleController`. A standby is a manager that receives the log without voting.
+ */
 export class VoterController {
   readonly #deps: VoterControllerDeps
   readonly #options: ResolvedAutopilotOptions
@@ -132,7 +135,7 @@ export class VoterController {
       const silentMs = nowMs - (health.members.get(raftId)?.heardAtMs ?? nowMs)
       const hasStopped = state === 'down' && hasNodeReason(record, 'stopped', 'stopped-keeping-tasks', 'left')
       const hasDied = state === 'down' && hasNodeReason(record, 'died', 'died-earlier')
-      // The record tells of the time before this term.
+      // The node's record also covers downtime from before this term.
       const downMs = state === 'down' && silentMs > electionMs ? storeMs - record.stateAtMs : 0
       return {
         node,
@@ -147,7 +150,7 @@ export class VoterController {
         missedPromotion: silentMs > electionMs && (status.progress.get(raftId)?.match ?? 0) < dueIndex,
         hasStopped,
         hasDied,
-        // A manager that this leader has not had time to hear is not gone, whatever its record says.
+        // Whatever its record says, a manager does not count as gone until this leader has waited an election timeout for it.
         isOverdue: silentMs > electionMs,
         absentMs: Math.max(silentMs, downMs),
         joinedAgoMs: storeMs - createdAtMs,

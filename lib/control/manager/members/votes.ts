@@ -1,4 +1,7 @@
-/** Decides which absent managers lose their vote, and which are removed. Pure. */
+/**
+ * Decides on the leader which absent or stopping managers lose their Raft vote, and which are removed from the cluster. An
+ * ephemeral manager has no data directory, so it cannot return once it has exited.
+ */
 import type { ConfState } from '../../../raft/core/state.js'
 import { type DesiredMember, mayRemoveVoter, type RolesStep } from './roles.js'
 
@@ -44,7 +47,10 @@ export type VotesStep =
   /** Deletes the record of a manager that has no vote and cannot return. `successor` is the Raft id that replaces it. */
   | { readonly type: 'remove'; readonly member: DesiredMember; readonly successor: number | undefined }
 
-/** The number of voters above which absent managers lose their vote. Undefined if the cluster was founded without `expect`. */
+/**
+ * The number of voters above which absent managers lose their vote. Undefined if the cluster was bootstrapped without `expect`,
+ * the expected number of managers.
+ */
 export function voterFloor(expect: number | undefined, managers: number | undefined): number | undefined {
   return expect === undefined ? undefined : (managers ?? Math.max(expect, votersMin))
 }

@@ -6,7 +6,10 @@ import type { RaftTransport } from '../../../raft/runner/index.js'
 /** Bytes before a raft frame on a link: the sender's raft id, 48 bits. */
 const headBytes = 6
 
-/** Raft ids and node ids of the managers, learned from the store, from joining and from frames that arrive. */
+/**
+ * Carries Raft's messages over the connections (links) between managers. It maps Raft ids to node ids, which it learns from the
+ * store, from joining and from incoming frames.
+ */
 export class RaftLinks implements RaftTransport {
   readonly #self: number
   readonly #pool: LinkPool

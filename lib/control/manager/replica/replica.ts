@@ -71,7 +71,8 @@ export async function openReplica(options: ReplicaOptions): Promise<StoreReplica
     tickMs,
     electionTicks,
     restsWhenIdle: true,
-    // A start replays the log in cold code, so snapshots come early. Under full load, that would cost a fifth of the writes.
+    // A restart replays the log before the JIT has warmed up, so snapshots are taken early. Under full load they are not, because
+    // that would cost a fifth of the write throughput.
     snapshotEveryEntries: 50_000,
     snapshotEarlyEntries: 1_000,
     onSnapshotFailed: (error) => options.logger?.warn({ error }, 'a Raft snapshot failed, so the log keeps growing'),

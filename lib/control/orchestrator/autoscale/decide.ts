@@ -1,4 +1,8 @@
-/** Turns recommendations into a count: at once upwards, and downwards only after `downAfterMs`. Pure. */
+/**
+ * The autoscaler's decision for one service. Each scaling target, such as CPU or request rate, recommends a replica count, and
+ * the highest wins. The service scales up at once, but down only after `downAfterMs`. With `min: 0`, an idle service sleeps: it
+ * is scaled to zero until it is needed.
+ */
 import { type Autoscale, type AutoscaleRecord, autoscaleDefaults, type ScalingObstacle } from '../../../model/spec/autoscale.js'
 import type { Resources } from '../../../model/spec/resources.js'
 import { type QueueBacklog, type Recommendation, recommendReplicas, type ServiceLoad } from './recommend.js'
@@ -14,15 +18,15 @@ export interface ScalableService {
   readonly isGrowing: boolean
   /** For how long the service has had its count. */
   readonly countAgeMs?: number
-  /** A task has started moments ago, and may use the processor for that. */
+  /** A task has just started, so its CPU use may come from startup rather than load. */
   readonly hasYoungTask: boolean
   /** The fewest replicas while the service is awake. */
   readonly least: number
-  /** How many of the present replicas may not go now. It reads every task, so it is called only to shrink. */
+  /** How many of the current replicas must not be removed now. It reads every task, so it is called only before scaling down. */
   needed?(): number
-  /** The only slot tries a version that does not serve, and a second slot could run the last good version. */
+  /** The only replica runs a new version that is not serving, and a second replica could run the last good version. */
   readonly lacksStandIn?: boolean
-  /** A version has yet to prove itself, which needs a replica. */
+  /** A new version has not yet run successfully, and needs a replica to do so. */
   readonly isOnTrial: boolean
   /** Why a node could not wake the service. */
   readonly wakeBlocker: string | undefined
@@ -32,7 +36,10 @@ export interface ScalableService {
 
 /** What a leader remembers of a service between two decisions. A new leader has none, and so waits before it shrinks. */
 export interface ScalingHistory {
-  /** The recommendations of the last `downAfterMs` that no later one has reached: the highest first. 0 allows sleep. */
+  /**
+   * A sliding-window maximum: the recommendations of the last `downAfterMs` that exceed all later ones, highest first. 0 allows
+   * sleep.
+   */
   readonly peaks: readonly Peak[]
   readonly replicas: number
   readonly cpuHighSinceMs: number | undefined
@@ -54,7 +61,7 @@ export interface AutoscaleDecision {
   readonly history: ScalingHistory
 }
 
-/** Beside a young task, the processor must be busy for this long. A shorter time takes a program's start for load. */
+/** While a task has just started, CPU use must stay high for this long. A shorter time would mistake startup for load. */
 const startupMs = 6_000
 /** An obstacle is recorded, and withdrawn, after this long. A shorter time would write an event for every start of a task. */
 const obstacleMs = 10_000
@@ -89,7 +96,8 @@ export function decideCount(
     (best, each) => (each.replicas > best.replicas || best.reason === '' ? each : best),
     { replicas: 0, reason: '' },
   )
-  // An idle task still uses some processor and memory. Work in a gauge needs a replica, although no request comes.
+  // An idle task still uses some CPU and memory, so a recommendation of 1 can count as idle. Queued jobs or a non-zero custom
+  // metric need a replica even without requests.
   const { jobs = 0, ended: jobsEnded } = service.backlog ?? {}
   const hasJobs = jobs > 0 || jobsEnded !== (before.jobsEnded ?? jobsEnded)
   const isQuiet = highest.replicas <= 1 && missing === undefined && !hasJobs && !(load.metric && load.metric.total > 0)

@@ -1,4 +1,8 @@
-/** A slot with data that goes without an operator's scale, or by a scale to 0, is parked: it keeps its data, and returns first. Pure. */
+/**
+ * Remembers which slots (numbered replicas) had data when they were removed. A slot is parked if it is removed by a scale to 0,
+ * or without an operator's request, as by autoscaling. It keeps its data, and parked slots are refilled first when the service
+ * grows again.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { dataOf } from '../../../model/data/volume.js'
@@ -19,7 +23,7 @@ export function hasSlotData({ id, imageVolumesVersion }: Service, spec: Resolved
 }
 
 /**
- * Keeps the record of the slots up to date. Those that stayed longest return first.
+ * Updates the service's list of parked slots. The slots that were removed last return first.
  * @param surplus The tasks that this plan removes, after these operations.
  */
 export function parkingOps({ view, service, spec }: RolloutContext, surplus: readonly Task[]): readonly Op[] {
@@ -38,7 +42,10 @@ export function parkingOps({ view, service, spec }: RolloutContext, surplus: rea
   return isDeepStrictEqual(slots, parked) ? [] : [{ op: 'service.parked', id, slots }]
 }
 
-/** A backup has no tasks, so it parks the slots with data unless they count up from 1. The same slots then return. */
+/**
+ * A backup contains no tasks, so it records the slots with data as parked, unless they are numbered 1 to n. A restore then fills
+ * the same slots.
+ */
 export function parkedForBackup(view: StoreView, service: Service): Service {
   const { id, parked = [] } = service
   const spec = view.spec(id, service.specVersion)

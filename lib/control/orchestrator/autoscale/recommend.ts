@@ -1,5 +1,5 @@
 /**
- * How many replicas the present load asks for. Pure.
+ * Computes, for each of a service's autoscaling targets, how many replicas the current load needs.
  * Source: the algorithm of Kubernetes' HorizontalPodAutoscaler.
  */
 import { type Autoscale, type AutoscaleQueue, autoscaleDefaults } from '../../../model/spec/autoscale.js'
@@ -27,7 +27,7 @@ export interface ScalingInput {
   readonly autoscale: Autoscale
   readonly reserve: Resources
   readonly replicas: number
-  /** The tasks that run, including the surge of a rollout. The other replicas start, and count as idle. */
+  /** The running tasks, including the extra ones of a rollout. The other replicas are still starting, and count as idle. */
   readonly running: number
   /** The service has just grown, and the metrics may still be rising. */
   readonly isGrowing: boolean
@@ -59,7 +59,8 @@ export function recommendReplicas(input: ScalingInput, load: ServiceLoad): reado
   }
   if (memory !== undefined) {
     const sum = inPercent(load.memoryBytes, reserve.memoryBytes)
-    // The surge of a rollout shares the other loads, but brings memory of its own.
+    // The extra tasks of a rollout share the other kinds of load, but each adds its own memory. Scale the total back to
+    // `replicas`.
     const own = sum && sum.tasks > replicas ? { total: (sum.total * replicas) / sum.tasks, tasks: sum.tasks } : sum
     found.push(byTasks(input, own, { target: 'memory', label: 'memory', value: memory, unit: '%' }))
   }
@@ -76,7 +77,10 @@ export function recommendReplicas(input: ScalingInput, load: ServiceLoad): reado
   return found
 }
 
-/** Requests are the demand itself, so their count needs no pace, and no tolerance while a surge is still being measured. */
+/**
+ * The request rate does not depend on the replica count, so growth is not rate-limited. Just after a scale-up, the tolerance is
+ * skipped too, because the measured rate may still be rising.
+ */
 function byRequests(
   { replicas, isGrowing }: ScalingInput,
   { requestsPerSecond, silentNode }: ServiceLoad,
@@ -133,7 +137,7 @@ function beyondTolerance(needed: number, replicas: number): number {
   return Math.abs(needed - replicas) <= tolerance * replicas + 1e-9 ? replicas : roundedUp(needed)
 }
 
-/** An error of floating point must not cost a replica. */
+/** Rounds up, without letting a floating-point error add a replica. */
 function roundedUp(needed: number): number {
   return Math.max(0, Math.ceil(needed - 1e-9))
 }

@@ -1,4 +1,7 @@
-/** Reads a service with `autoscale` from the tables, and builds the operations that change its count. Pure. */
+/**
+ * Gathers from the store what the autoscaler needs to know about one service, and builds the operations that change its replica
+ * count. A sleeping service is scaled to zero until something wakes it.
+ */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { keyIn } from '../../../model/apps/lease.js'
@@ -24,12 +27,18 @@ import type { QueueBacklog } from './recommend.js'
 
 /** A task counts as young for this long after it began to run. */
 const youngMs = 15_000
-/** A new version gets this long to serve by itself. With less, sound updates would start a second replica. */
+/**
+ * How long a new version may take to serve before the last good version is started as a stand-in. With less, healthy updates
+ * would start a second replica.
+ */
 const ordinaryStartMs = 2_000
 /** For this long after growth, a rising rate of requests counts as the same surge. */
 export const surgeMs = 10_000
 
-/** @param nowMs The leader's time. @param wakeBlocker See `wakeBlockerOf`. */
+/**
+ * @param nowMs The leader's time.
+ * @param wakeBlocker Why sleeping services could not be woken now, if there is a reason.
+ */
 export function scalableOf(
   view: StoreView,
   service: Service,
@@ -45,7 +54,7 @@ export function scalableOf(
   const { cohorts, unsteady } = view.taskCounts(id)
   const isRolling = rollout !== undefined && !hasEnded(rollout)
   const { order, minRunning } = policyOf(view, service, resolved)
-  // A stop-first update could stop no task of a service that has shrunk to its budget.
+  // A stop-first update needs one replica more than `minRunning`, or it could not stop any task.
   const replicasForRollout = isRolling && order === 'stop-first' && minRunning > 0 ? minRunning + 1 : 0
   return {
     name,
@@ -87,7 +96,10 @@ export function scalableOf(
   }
 }
 
-/** A second slot would have other data than the first, so it could not stand in for it. */
+/**
+ * True if a new version is slow to serve, and a second replica could run the last good version meanwhile. That is impossible if
+ * each replica has its own data.
+ */
 function lacksStandIn(ranking: TaskRanking, nowMs: number): boolean {
   const { view, service, spec } = ranking
   if (service.rollout?.rollback !== undefined || lastGood(service.kept) === undefined || hasSlotData(service, spec)) return false
@@ -103,7 +115,9 @@ function backlogIn({ queues }: StoreView, key: string, nowMs: number): QueueBack
   return { jobs, ended: completed + failed, concurrencyMax: Math.min(settings?.concurrencyMax ?? jobs, withinRate) }
 }
 
-/** The proxy of an earlier release would answer 503 for a sleeping service. */
+/**
+ * Why no service may sleep now, if there is a reason: a proxy of an earlier release would respond with 503 instead of waking it.
+ */
 export function wakeBlockerOf(view: StoreView): string | undefined {
   for (const node of view.nodes())
     if (node.state !== 'down' && nodeLevelOf(node, 5) < 5)

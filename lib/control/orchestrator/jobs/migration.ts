@@ -1,4 +1,7 @@
-/** A migration that has started runs to its end, and the next run waits for it. Pure. */
+/**
+ * Keeps an update from interrupting a job that performs a migration. Tasks that have started run to completion, and the new
+ * version's run waits for them.
+ */
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { type Task, taskStateRank } from '../../../model/tasks/task.js'

@@ -1,4 +1,7 @@
-/** Plans the tasks of a job's current run: at most `parallel` slots at once, each until it succeeds or runs out of attempts. Pure. */
+/**
+ * Plans the tasks of a job's current run (one execution). Each required completion is a slot. At most `parallel` slots are active
+ * at once, each until it succeeds or runs out of attempts.
+ */
 
 import { earlier } from '../../../base/clock.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -14,7 +17,7 @@ import type { SlotState } from '../update.js'
 import { runningMigrationOf } from './migration.js'
 import { isSkipped, nextSlots, readRun, type ServiceRun, settledRunOf } from './run.js'
 
-/** The last step carries all operations, as in `planService`. */
+/** Yields empty steps so that the caller can pause a long plan. The last step carries all operations. */
 export function* planJob(view: StoreView, job: Service, nowMs: number, silence: NodeSilence): Generator<PlanStep, void> {
   if (settledRunOf(view, job) !== undefined) return yield emptyStep
   const changes = new TaskChanges()

@@ -1,4 +1,7 @@
-/** Records runs, starts the scheduled runs that are due, and removes one-off jobs that are no longer needed. Pure. */
+/**
+ * The leader's housekeeping for jobs: records their run history, starts the scheduled runs that are due, and removes one-off and
+ * pre-deploy jobs that are no longer needed.
+ */
 
 import { levelOf } from '../../../model/level.js'
 import { isOneOff, oneOffLabel, preDeployLabels } from '../../../model/spec/one-off.js'

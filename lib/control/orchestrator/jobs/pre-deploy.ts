@@ -1,4 +1,7 @@
-/** A service's pre-deploy command runs as a job of its own, so that its task is never mistaken for a replica. Pure. */
+/**
+ * Runs a service's pre-deploy command, such as a database migration, before a new version starts. The command runs as a job of
+ * its own, so that its task is never mistaken for a replica.
+ */
 
 import { createHash } from 'node:crypto'
 import { messageOf } from '../../../base/errors.js'
@@ -33,7 +36,10 @@ export function cancelledPreDeployOf(view: StoreView, service: Service): RunReco
   return job && isAwaited(job, service) ? cancellationOf(job) : undefined
 }
 
-/** Closed until the command has succeeded for the current version. */
+/**
+ * Whether the service's current version may start. The result is `open` once the command has succeeded for that version. Until
+ * then, it may carry the operations that create the job or record its success.
+ */
 export function preDeployGate(view: StoreView, service: Service): StartGate {
   const { id, specVersion, preDeployedVersion, spec } = service
   if (spec.preDeploy === undefined || preDeployedVersion === specVersion) return { state: 'open' }
@@ -93,7 +99,7 @@ function creation(
   }
 }
 
-/** Derived, so that every leader finds the same job. */
+/** The id is derived from the service's version, so that every leader finds the same job. */
 function jobIdOf({ id, specVersion, spec }: Service): string {
   return createHash('sha256')
     .update(JSON.stringify([id, specVersion, spec.preDeploy]))

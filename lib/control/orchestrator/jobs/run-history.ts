@@ -1,4 +1,4 @@
-/** Keeps the records of a job's runs in step with its tasks, and ends a run at its deadline. Needs level 5. Pure. */
+/** Keeps a job's stored run history (`runs`) in step with its tasks, and times a run out at its deadline. Needs feature level 5. */
 
 import { truncateEventText } from '../../../model/event.js'
 import type { Service } from '../../../model/spec/service.js'

@@ -1,6 +1,6 @@
 /**
- * Decides when a scheduled job runs, and which of its times are skipped. The last time that was served or skipped is stored, so a
- * new leader neither repeats nor drops a run. Pure.
+ * Decides when a cron-scheduled job runs, and which of its scheduled times are skipped. A time is served when a run starts for
+ * it. The last time that was served or skipped is stored, so a new leader neither repeats nor drops a run.
  */
 
 import { cronFault, nextCronMs, timezoneFault } from '../../../model/apps/cron.js'
@@ -25,12 +25,18 @@ export interface ScheduleTime {
   readonly wallMs: number
 }
 
-/** The wall clock's reading at a record's time. Only a record that seems to lie in the future was written while the leader's time was ahead. */
+/**
+ * Converts a record's timestamp, which is in the leader's time, to wall-clock time. It is corrected only if it seems to be in the
+ * future, which shows that the leader's time was ahead when it was written.
+ */
 export function onWallClock(atMs: number, { nowMs, wallMs }: ScheduleTime): number {
   return atMs <= wallMs ? atMs : atMs - (nowMs - wallMs)
 }
 
-/** All times that passed without a leader make one run, which serves the latest of them. */
+/**
+ * Starts or skips the run that is due, or returns when the next one is. All times that were missed without a leader result in one
+ * run, for the latest of them.
+ */
 export function scheduleStep(view: StoreView, job: Service, run: ServiceRun | undefined, instant: ScheduleTime): PlanStep {
   const [{ id, specVersion, updatedAtMs, runs = [] }, { nowMs, wallMs }] = [job, instant]
   const schedule = view.spec(id, specVersion)?.mode.schedule
@@ -41,7 +47,7 @@ export function scheduleStep(view: StoreView, job: Service, run: ServiceRun | un
   const busyUntilMs = outcome?.state === 'running' ? Number.POSITIVE_INFINITY : (outcome?.endedAtMs ?? updatedAtMs) - aheadMs
   if (!hasRecords && busyUntilMs === Number.POSITIVE_INFINITY) return emptyStep
   const [servedMs, updatedMs] = [servedUntilMs(job, instant, hasRecords), onWallClock(updatedAtMs, instant)]
-  // One event stands for all times of a suspension.
+  // All times skipped during one suspension are recorded only once.
   const isRecorded = serviceReasonOf(job.skipped?.why)?.code === 'schedule-suspended'
   if (schedule.suspended && isRecorded && servedMs > updatedMs) return emptyStep
   let fromMs = nextTime(schedule, Math.max(hasRecords ? updatedMs : busyUntilMs, servedMs))
@@ -84,7 +90,10 @@ export function upcomingMs(
   return nextTime(schedule, Math.max(hasRunSince ? 0 : updatedAtMs, scheduledAtMs))
 }
 
-/** The last time from `firstMs`, which is one, to `untilMs`. It bisects, because months of times may have passed. */
+/**
+ * The latest scheduled time from `firstMs`, itself a scheduled time, to `untilMs`. It uses bisection, because months may have
+ * passed.
+ */
 function latestTime(schedule: ResolvedSchedule, firstMs: number, untilMs: number): number {
   let [latestMs, boundMs] = [firstMs, untilMs]
   for (let probeMs = firstMs; latestMs < boundMs; probeMs = Math.floor((latestMs + boundMs) / 2)) {

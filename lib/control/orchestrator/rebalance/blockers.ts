@@ -1,4 +1,4 @@
-/** Decides whether a service's tasks may be moved at all, and at what pace. Pure. */
+/** Decides whether a rebalance may move a service's tasks to other nodes, and how many at a time. */
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
@@ -10,7 +10,10 @@ import { movesAllowed, orderAcrossNodes, policyOf, type RolloutPolicy } from '..
 import { TaskFreshness } from '../update.js'
 
 export interface RebalanceBlocker {
-  /** `pinned` lasts while the spec does. `restless` ends by itself, and so does `rollout` unless it is paused. */
+  /**
+   * `pinned`: the tasks cannot move with this spec. `restless`: some tasks are changing state, which passes by itself. So does
+   * `rollout`, unless it is paused. `budget`: `minRunning` lets no task stop.
+   */
   readonly kind: 'pinned' | 'rollout' | 'restless' | 'budget'
   readonly reason: string
 }
@@ -21,7 +24,10 @@ export interface RebalanceLimits {
   readonly width: number
 }
 
-/** A wave is one command, and is kept in the service's record. More moves would make both large. */
+/**
+ * The most moves in one wave (batch). A wave is one Raft command, and is stored in the service's record, so more would make both
+ * large.
+ */
 const waveMax = 250
 
 export function paceOf(view: StoreView, service: Service, spec: ResolvedServiceSpec): RebalanceLimits {

@@ -1,6 +1,7 @@
 /**
- * Moves running tasks in waves until their service is even. Each wave is planned anew from the tables, so a new leader simply goes
- * on. The first failed move ends the rebalance, and its task stays where it is. Pure.
+ * Moves running tasks in waves (batches) until a service is spread evenly over the nodes, on request or because of
+ * `placement.rebalance`. Each wave is planned afresh from the tables, so a new leader simply continues. The first failed move
+ * ends the rebalance, and its task stays where it is.
  */
 
 import { earlier } from '../../../base/clock.js'
@@ -20,13 +21,14 @@ import { waveOf } from './wave.js'
 
 /** After a rebalance has stopped, the policy waits this long. A shorter time disturbs a service with a broken node more often. */
 const retryAfterMs = 10 * 60_000
-/** More moves are too many to read. */
+/** The most moves that a plan lists. */
 const listedMax = 1_000
 
 interface Pass {
   readonly view: StoreView
   readonly nowMs: number
   readonly mover: TaskMover
+  /** Nodes that joined or returned too recently to receive tasks automatically, each with the end of its wait. */
   unsettled(): ReadonlyMap<string, number>
 }
 
@@ -83,7 +85,7 @@ function advance(pass: Pass, service: Service, spec: ResolvedServiceSpec, record
   const blocker = rebalanceBlocker(view, service, spec)
   if (blocker !== undefined && blocker.kind !== 'restless') return end(blocker.reason)
   if (blocker !== undefined) {
-    // The time to come to rest counts from the end of the wave.
+    // Close the wave first, because the time allowed for the tasks to stabilise counts from its end.
     if (record.moves.length > 0) return step([])
     const untilMs = record.atMs + policy.progressDeadlineMs
     return nowMs < untilMs ? { ops: [], wakeAtMs: untilMs } : end(blocker.reason)

@@ -1,4 +1,7 @@
-/** Reads what has become of the moves of a wave. The service's own planner carries them out, as replacements. Pure. */
+/**
+ * Evaluates the progress of one wave (batch) of a rebalance. Each move replaces a task with a successor on another node, and the
+ * service's own planner carries it out.
+ */
 
 import { earlier } from '../../../base/clock.js'
 import { isFailing } from '../../../model/spec/health.js'

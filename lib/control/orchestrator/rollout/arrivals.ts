@@ -1,4 +1,8 @@
-/** A moved task without checks counts as running before it listens. Its predecessor serves on until it has accepted a connection. Pure. */
+/**
+ * Avoids dropped requests when a task moves to another node. Without a health or readiness check, the new task counts as running
+ * before it listens. So the old task keeps serving until the new one has accepted a connection, which is recorded in
+ * `service.arrived`.
+ */
 
 import { levelOf } from '../../../model/level.js'
 import { effectiveHealth } from '../../../model/spec/health.js'
@@ -13,11 +17,14 @@ import { ableTasks } from '../slots.js'
 import { isServing } from '../task-predicates.js'
 import { isCurrent } from '../update.js'
 
-/** The ports on which the successor has yet to accept. Empty unless it has the program of the task that it relieves. */
+/**
+ * The ports on which `successor` has yet to accept a connection. Empty unless it runs the same template as the task that it
+ * replaces.
+ */
 export function awaitedPortsOf(view: StoreView, service: Service, task: Task, successor: Task): readonly TaskPort[] {
   if (levelOf(view.cluster) < 6 || service.spec.update?.skipPortCheck || service.arrived?.includes(successor.handle)) return []
   if (task.specVersion !== successor.specVersion && !isCurrent(view, task)) return []
-  // A version that has never accepted has no clients to lose.
+  // A version that has never accepted a connection has no clients to lose.
   if (isCurrent(view, successor) && portWaitOf(view, service) !== undefined && !restoresGood(service)) return []
   const spec = view.spec(service.id, successor.specVersion)
   return spec?.task.ready || effectiveHealth(spec?.task.health, undefined) ? [] : routedIn(spec)

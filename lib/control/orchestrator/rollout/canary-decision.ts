@@ -1,4 +1,7 @@
-/** Decides whether a canary waits, fails or is promoted. Pure. */
+/**
+ * Decides on the leader whether a canary (the first tasks of a new version) keeps waiting, fails or is promoted. The evidence is
+ * the health of its tasks, and the request errors that the proxies have counted.
+ */
 
 import { levelOf } from '../../../model/level.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
@@ -51,7 +54,8 @@ export function decideCanary(
   const tasks = canaries.slots.flatMap(({ task }) => task ?? [])
   const fault = traffic && trafficFault(traffic, canary.maxErrorRate)
   if (fault !== undefined) {
-    // The errors may be the first sign that an engine is away. The canaries' nodes say so within two heartbeats.
+    // The errors may be the first sign of a container engine outage. Wait for the canaries' nodes, which would report that within
+    // two heartbeats.
     const atMs = isContainer(spec.task) ? traffic?.faultAtMs : undefined
     const unreported = atMs === undefined ? [] : tasks.filter((task) => isServing(task) && summary.monitors(task, atMs - 1, 1))
     if (unreported.length > 0) return { type: 'waits', reason: 'checks whether an outage has caused the errors of the canary' }
@@ -66,7 +70,8 @@ export function decideCanary(
   const promotion = `waits for skein rollout promote ${spec.name}, or skein rollout abort ${spec.name}`
   if (first !== undefined) {
     const { task } = first
-    // An operator who has seen the canaries ready decides, also if a database is away meanwhile.
+    // Once manual canaries have been ready, the decision stays with the operator, even if they stop serving, as during a database
+    // outage.
     if (canary.stage === 'watching' && canary.promote === 'manual')
       return {
         type: 'waits',
@@ -83,7 +88,7 @@ export function decideCanary(
   if (context.port !== undefined && tasks.length > 0) return { type: 'waits', reason: context.port.why ?? startsText(canaries) }
   const earliestMs = trialFromMs(service, Math.max(service.rollout?.startedAtMs ?? 0, service.unobserved?.atMs ?? 0))
   const sinceMs = tasks.reduce((latest, { observedAtMs }) => Math.max(latest, observedAtMs), earliestMs)
-  // Every canary's node is asked for its report, so the search must not stop at the first.
+  // Use `filter` rather than `some`, because `monitors` also requests a report from each canary's node.
   const watches = (periodMs: number): boolean =>
     tasks.filter((task) => summary.monitors(task, sinceMs, periodMs)).length > 0 || summary.waitsUntil(sinceMs + periodMs)
   const isOnTrial = watches(policy.monitorMs)

@@ -1,4 +1,7 @@
-/** Chooses the slots of a canary, and keeps one task of the new version in each. Pure. */
+/**
+ * Chooses the slots (replicas) that run a canary, and keeps one task of the new version in each. With start-first updates, a
+ * canary runs alongside its slot's old task. With stop-first, it replaces that task.
+ */
 
 import { declaredReplicas } from '../../../model/spec/service.js'
 import { canaryCountOf, type OpenCanary } from '../../../model/tasks/canary.js'
@@ -47,7 +50,8 @@ export function* canariesOf(
     const able = ableTasks(view, ownOf(slotState)).filter(canStay)
     return able.find(isServing) ?? able.at(-1) ?? ownOf(slotState).find((task) => canStay(task) && isAwaited(task))
   }
-  // With stop-first, a canary replaces the task that is missed least. A slot that is merely starting is left alone.
+  // Lower ranks are chosen first. With stop-first, a canary replaces the least valuable task. A slot that is merely starting is
+  // left alone.
   const rankOf = (slotState: SlotState): number => {
     if (ownOf(slotState).some(isMeantToRun)) return -2
     if (!isBeside && isBroken(context, canary, slotState)) return -1
@@ -102,7 +106,10 @@ function isWaking(context: RolloutContext, { slot }: SlotState, summary: SlotSum
   return first === undefined || (second === undefined && !isOver(first) && summary.waitsUntil(attemptEndMs(context, first)))
 }
 
-/** Canaries that replace old tasks leave one of them, unless a lone canary may take the requests. */
+/**
+ * The number of canaries. If they replace old tasks, at least one old task is left, unless the service has one replica and its
+ * canary may receive requests.
+ */
 function countOf(context: RolloutContext, canary: OpenCanary, slotStates: readonly SlotState[]): number {
   if (hasCanariesBeside(context)) return canaryCountOf(canary, slotStates.length)
   if (slotStates.length !== 1) return canaryCountOf(canary, Math.max(0, slotStates.length - 1))

@@ -1,4 +1,7 @@
-/** Copies single settings from later specs into the spec of an earlier version. Pure. */
+/**
+ * Builds the spec for a rollback. Some settings that were changed since the earlier version, such as routes, must survive the
+ * rollback, so they are copied into that version's spec one by one.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { fieldOf, itemsOf, type SettingItem } from '../../../model/spec/spec-settings.js'
@@ -64,7 +67,7 @@ function inOrderOf(spec: ServiceSpec, ports: ReadonlyMap<string, unknown>): read
   return [...ports].sort((a, b) => positionOf(a) - positionOf(b))
 }
 
-/** Maps each port to which a later version has moved the task to the port on which `spec` listens. */
+/** If a later version changed the ports on which the task listens, maps each new port to the one that `spec` uses. */
 function earlierTargets(spec: ServiceSpec, from: ServiceSpec, changes: readonly CarriedSetting[]): ReadonlyMap<unknown, unknown> {
   const pairs = Object.entries(targetOptions).flatMap(([field, option]) => {
     const apart = new Set(changes.flatMap(({ path, madeVersion }) => (madeVersion && path[0] === field ? [path[1]] : [])))

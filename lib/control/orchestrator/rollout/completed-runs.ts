@@ -1,4 +1,7 @@
-/** Finds the completed task that stands for a slot: between the runs of a periodic service, and after a rollback. Pure. */
+/**
+ * Finds the completed task that shows that a slot (replica) has done its work although nothing runs in it: between the runs of a
+ * periodic service, and after a rollback to a version that runs only once.
+ */
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { haveSameProgram } from '../../../model/spec/spec-change.js'

@@ -1,4 +1,4 @@
-/** What all rules of one plan know about a service. Pure. */
+/** The facts about one service that the rollout rules share during a planning pass. A slot is one replica of the service. */
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import type { OpenCanary } from '../../../model/tasks/canary.js'
@@ -16,15 +16,17 @@ export interface RolloutContext {
   readonly spec: ResolvedServiceSpec
   readonly nowMs: number
   readonly policy: RolloutPolicy
+  /** Tells whether a task matches the current spec, and whether it can be replaced. */
   readonly freshness: TaskFreshness
   readonly ranking: TaskRanking
   readonly reports: NodeReports
+  /** Whether the current version may start, or must wait for a dependency or a pre-deploy task. */
   readonly gate: StartGate
   /** Set while a canary holds the rollout back. */
   readonly canary?: OpenCanary | undefined
-  /** Set until the version's routed ports have accepted a connection. Its running tasks prove nothing meanwhile. */
+  /** Set until the version's routed ports have accepted a connection. Until then, a running task does not count as a success. */
   readonly port?: PortWait | undefined
-  /** Set until the version of an update has passed in a slot. */
+  /** Set until an update's new version has succeeded in at least one slot. */
   readonly trial?: VersionTrial | undefined
 }
 

@@ -1,4 +1,8 @@
-/** Decides whether a rollout goes on, completes, pauses or rolls back, and keeps its record up to date. Pure. */
+/**
+ * Decides on the leader whether a rollout continues, completes, pauses or rolls back, and keeps its stored status up to date. A
+ * slot is one replica. A version is proven, and later counts as `good`, once a task has run it for the whole monitor period. The
+ * gate delays a version until its dependencies and pre-deploy task are done.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { describeData } from '../../../model/data/volume.js'
@@ -53,7 +57,7 @@ export function decideRollout(
   const networkProblem = awaitsNetwork(context) ? networkProblemOf(view, service) : undefined
   if (networkProblem !== undefined) return record(context, rollout, { ...step, reason: networkProblem })
   if (port?.hasFailed) {
-    // No task has accepted, so no policy tolerates this failure.
+    // No task has accepted a connection, so no policy tolerates this failure.
     const task = view.taskById(port.task ?? '')
     return halt(context, { ...step, failed: task === undefined ? step.failed : [task.slot] }, { task, reason: port.why ?? '' })
   }
@@ -91,7 +95,10 @@ export function decideRollout(
   return blocked(context, rollout, step, summary, unreadyIn(context, summary.unready))
 }
 
-/** No slot can advance. Unless a new task is to blame, no deadline runs while an unknown task may be the cause. */
+/**
+ * Handles a rollout in which no slot can advance. The progress deadline runs, unless the cause may be a task that its node cannot
+ * observe, and no new task is to blame.
+ */
 function blocked(
   context: RolloutContext,
   rollout: Rollout,
@@ -164,7 +171,7 @@ function isOnlyLooping({ policy }: RolloutContext, { done, down, doubled, failed
   return policy.order === 'stop-first' && allFailTwice && down + doubled === 0 && areTrialsShort
 }
 
-/** Writes the step, unless the record says the same already. */
+/** Stores the rollout's new status, unless it is unchanged. */
 function record({ service }: RolloutContext, rollout: Rollout, step: RolloutStep): RolloutDecision {
   const keys = ['phase', 'done', 'total', 'reason', 'deadlineAtMs', 'stuckSinceMs'] as const
   const isKnown = step.failed.length === 0 && keys.every((key) => step[key] === rollout[key])
@@ -194,7 +201,10 @@ function halt(context: RolloutContext, step: RolloutStep, { reason, task }: Roll
   }
 }
 
-/** A version that an outage may have kept from its proof. It has not failed, and must pass its monitor period when restored. */
+/**
+ * The last version that may have stayed unproven only because its tasks could not be observed. It has not failed, and must pass
+ * its monitor period when restored.
+ */
 function lastUnobserved({ kept = [], unobserved }: RolloutContext['service']): RetainedVersion | undefined {
   return kept.findLast(({ verdict, specVersion }) => verdict === 'unproven' && specVersion <= (unobserved?.specVersion ?? 0))
 }

@@ -1,4 +1,7 @@
-/** Begins and ends paced drains, and refuses what a service's budget can never allow. `replacement` moves the tasks. Pure. */
+/**
+ * Starts and ends node drains, and rejects drains and updates that a service's budget (`availability.minRunning`) could never
+ * allow. `replacement.ts` moves the tasks.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import { levelOf } from '../../../model/level.js'

@@ -49,7 +49,7 @@ export interface DryRunOptions {
   readonly namespace?: string
   /** What to do about secrets, configs and networks that do not exist. */
   readonly missing: 'refuse' | 'assume'
-  /** The bindings that the real change would begin with. */
+  /** The operations that bind volumes to nodes, with which the real change would begin. */
   readonly bindings?: readonly Op[]
   /** Plans the specs as one release of a stack. The services in `unbuilt` take part, but get no plan. */
   readonly release?: { readonly pruned: readonly string[]; readonly unbuilt: readonly ServiceSpec[] }
@@ -93,7 +93,8 @@ function* playRelease(
   for (const step of planner.steps()) {
     if (!('name' in step)) continue
     if (step.type === 'remove') yield* stage.remove(step.name)
-    // A lender's two writes are shown as one, because the second only drops routes.
+    // A service that hands routes over to another is written twice. Show only the first write, because the second only drops
+    // routes.
     if (step.type === 'write' && plans.has(step.name)) continue
     const spec = step.type === 'write' ? planner.specs.get(step.name) : specOfStep(planner, step, stage.find(step.name))
     if (spec === undefined || (step.type === 'write' && unbuilt.some(({ name }) => name === step.name))) continue
@@ -151,7 +152,7 @@ class Stage {
     if (ops.length > 0) this.#applyOverQuota(ops)
   }
 
-  /** A plan sends no files. */
+  /** Pretends that the spec's files are uploaded, because a dry run sends none. */
   assumeFilesOf({ task }: ServiceSpec): void {
     for (const digest of digestsOfFiles(task)) {
       const blob = { id: digest, digest, file: digest, sizeBytes: 0, sealed: new Uint8Array(), reservedUntilMs: 0, holders: [] }

@@ -1,4 +1,4 @@
-/** Decides whether the version of a rollout has failed in a slot. Pure. */
+/** Decides whether a rollout's new version has failed in a slot (one replica), by crashing or by missing its deadline. */
 
 import { waitsForData } from '../../../model/data/volume.js'
 import { gapOf } from '../../../model/tasks/reports.js'
@@ -98,7 +98,9 @@ export function deadlineOf({ view, policy, reports }: RolloutContext, rollout: R
   return Number.isFinite(fromMs) ? fromMs + allowedMs : undefined
 }
 
-/** A prepared task may have waited long for its predecessor to stop. That time is not its own. */
+/**
+ * When the task was allowed to start. Time that it spent waiting for its predecessor to stop does not count towards its deadline.
+ */
 function releasedAtMs(view: StoreView, { service, slot }: Task): number {
   return Math.max(...Array.from(view.tasksOfSlot(service, slot), (each) => Math.max(each.observedAtMs, each.stopAtMs ?? 0)))
 }

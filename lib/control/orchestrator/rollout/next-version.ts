@@ -1,4 +1,6 @@
-// Chooses the version of a slot's next task. Pure.
+// Chooses which spec version the next task of a slot (replica) runs. During an update that is not always the newest: until the
+// new version has run successfully (is proven), a slot that needs a task may get the last good version instead. An update is held
+// while it is paused, or waits for a dependency or a start-first canary.
 
 import { hasEnded, isUnderWay, lastGood } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, isTerminal, type Task, taskStateRank } from '../../../model/tasks/task.js'
@@ -29,7 +31,10 @@ export function versionFor(context: RolloutContext, { number, tasks }: Slot): nu
   return last.specVersion < (firstCanary ?? rollout?.specVersion ?? 0) ? last.specVersion : specVersion
 }
 
-/** True for a parked slot on whose data the new version has run. Only a rollback gives that data to an older version. */
+/**
+ * True for a parked slot (removed by a scale-down, but with its data kept) on whose data the new version has run. Only a rollback
+ * gives that data to an older version.
+ */
 function hasNewData({ service: { rollout, parked }, policy }: RolloutContext, number: number, tasks: readonly Task[]): boolean {
   if (parked === undefined || rollout === undefined || policy.order !== 'stop-first' || hasEnded(rollout)) return false
   const isEmpty = tasks.every(({ desired }) => desired === 'remove')
@@ -37,9 +42,9 @@ function hasNewData({ service: { rollout, parked }, policy }: RolloutContext, nu
 }
 
 /**
- * A slot that wakes, is started, is added for the load, loses its node, or returns with its peer or from a backup has clients
- * waiting. While the new version is unproven, the last good version starts in it, and is replaced as usual. That version may be
- * broken by now, so it gets one attempt. Undefined for all other slots.
+ * Returns the last good version for a slot that has clients waiting while the new version is unproven. That applies if the slot
+ * wakes from sleep, is started, is added by the autoscaler, loses its node, or returns with its peer or from a backup. The task
+ * is then replaced as usual. The good version may be broken by now, so it gets one attempt. Undefined for all other slots.
  */
 function versionForClients(context: RolloutContext, tasks: readonly Task[]): number | undefined {
   const { view, service, spec, policy, nowMs } = context
@@ -108,7 +113,9 @@ export function attemptEndMs({ policy }: RolloutContext, task: Task): number {
   return task.createdAtMs + timeToHealthMs(policy, task)
 }
 
-/** The good version of a slot that does not have the trial. Undefined for all other slots. */
+/**
+ * While the new version is being tried in other slots, returns the good version that this slot already has. Otherwise undefined.
+ */
 function versionDuringTrial(context: RolloutContext, slot: number, tasks: readonly Task[]): number | undefined {
   const { view, trial, freshness, ranking } = context
   const holder = trial === undefined || trial.slots.has(slot) ? undefined : holderOf(view, tasks)

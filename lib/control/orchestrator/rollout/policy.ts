@@ -1,4 +1,7 @@
-/** The policy of a rollout with its defaults, and the limits that follow from it. Pure. */
+/**
+ * Fills in the defaults of a service's update or rollback policy, and computes from it how many slots (replicas) may be updated,
+ * moved or stopped at once.
+ */
 
 import { testMonitorMs } from '../../../base/test-settings.js'
 import { healthDeadlineMs, reportedDeadlineMs } from '../../../model/spec/health.js'
@@ -13,7 +16,10 @@ import { hasHoldingSlotVolume } from '../../../protocol/store/resources/volume/s
 import type { StoreView } from '../../../protocol/store/view.js'
 
 export interface RolloutPolicy extends Required<Omit<UpdatePolicy, 'parallelism' | 'skipPortCheck' | 'canary'>> {
-  /** Undefined: one slot first, then as many as are done. Infinity: all. */
+  /**
+   * Undefined means exponential growth: one slot first, then as many at once as have been updated so far. Infinity means all at
+   * once.
+   */
   readonly parallelism: number | undefined
   readonly minRunning: number
   /** The spec sets `progressDeadlineMs`, so no health check extends it. */
@@ -29,7 +35,7 @@ const defaultInterruptedPart = 0.1
 export const placementMs = 200
 
 export function policyOf(view: StoreView, service: Service, spec: ResolvedServiceSpec): RolloutPolicy {
-  // A start-first successor would begin with an empty volume at its image's VOLUME.
+  // If the image declares a VOLUME, default to stop-first, because a start-first successor would begin with an empty volume.
   const hasImageData = mayHaveImageData(view, service, lastGood(service.kept)?.specVersion ?? 1)
   const policy = policyOfSpec(service, spec, hasImageData ? 'stop-first' : undefined)
   // A slot has one database, which two tasks must not write at once.

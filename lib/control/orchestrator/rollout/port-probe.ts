@@ -1,4 +1,7 @@
-/** Chooses the tasks whose routed ports the leader probes, and evaluates their responses. Pure. */
+/**
+ * A new version must accept a connection on its routed ports before it counts as working. These functions choose the tasks that
+ * the leader probes, and turn the results into store operations.
+ */
 
 import { isFailing } from '../../../model/spec/health.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -13,7 +16,10 @@ import { isCurrent } from '../update.js'
 import { nameOf } from './failure.js'
 import { policyOf } from './policy.js'
 
-/** A refusal is recorded from this age on. With less, every ordinary start would cost a write and show a complaint. */
+/**
+ * A refused connection is recorded only once the version has run for this long. With less, every ordinary start would cost a
+ * write and show a warning.
+ */
 const quietMs = 3_000
 /** One task that accepts is enough. The tasks take turns, so that a few broken nodes fail no version. */
 const tasksPerRound = 4
@@ -30,7 +36,7 @@ export interface PortProbe {
   readonly pauseMs: number
 }
 
-/** Undefined while the version has no task that could accept. */
+/** Undefined while the version has no running task to probe. */
 export function portProbeOf(view: StoreView, service: Service, nowMs: number, round: number): PortProbe | undefined {
   const all = [...view.tasksOfService(service.id)].filter(
     (task) => isServing(task) && !isFailing(task) && isCurrent(view, task) && view.node(task.node ?? '')?.state === 'ready',
@@ -50,8 +56,9 @@ export function portProbeOf(view: StoreView, service: Service, nowMs: number, ro
 }
 
 /**
- * Only a refusal after the deadline fails the version, so a time without a leader fails none.
- * @param problems For each task of the probe, why a port did not accept.
+ * Records a probe's result. Only a connection that is refused after the deadline fails the version, so a period without a leader
+ * cannot.
+ * @param problems For each probed task, why a port did not accept the connection.
  */
 export function opsAfterProbe(view: StoreView, probe: PortProbe, problems: readonly (string | undefined)[]): readonly Op[] {
   const { service, tasks, ageMs } = probe

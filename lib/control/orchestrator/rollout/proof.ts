@@ -1,4 +1,7 @@
-/** Decides whether a service's current version has proved itself. Pure. */
+/**
+ * Decides whether a service's current version is proven: at least one task has run it for the monitor period (`monitorMs`), or
+ * has completed. Automatic rollbacks return to such a version.
+ */
 import { levelOf } from '../../../model/level.js'
 import { hasEnded, isProven } from '../../../model/tasks/rollout.js'
 import type { NodeSilence } from '../fencing.js'
@@ -24,7 +27,10 @@ export function proofOf(
   return isConfirmed ? 'confirmed' : 'unconfirmed'
 }
 
-/** Records the proof of a version that no rollout watches, so that it outlives the tasks: a scale to zero, a restart, a restore. */
+/**
+ * Stores the proof of a version outside a rollout, so that it is still known once the tasks are gone, as after a scale to zero, a
+ * restart or a restore.
+ */
 export function planProof(context: RolloutContext, summary: SlotSummary, silence: NodeSilence): PlanStep {
   const { view, service, nowMs } = context
   const { id, specVersion, rollout } = service

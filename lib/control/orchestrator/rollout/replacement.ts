@@ -61,7 +61,10 @@ function isRelieved(context: RolloutContext, summary: SlotSummary, { task, succe
   return !summary.monitors(successor, trialFromMs(service, successor.observedAtMs), overlapMs(policy, summary.total))
 }
 
-/** Tasks that no other node can take stop at once, unless the drain holds them or the service needs them. A shutdown holds them. */
+/**
+ * Returns the tasks on draining nodes that stop now although no other node can take them. They keep running if the drain asks for
+ * that, if the service needs them, or if their host is shutting down.
+ */
 function strandedTasks({ view, policy, ranking }: RolloutContext, summary: SlotSummary): readonly Task[] {
   const drainOf = ({ node = '' }: Task) => view.node(node)?.drain
   const isEvicted = (task: Task): boolean => mustLeave(view, task) && !leavesAtShutdown(view, task)
@@ -107,7 +110,7 @@ function interruptedTasks(
   const { going: tasks, spared } = decision
   summary.recordSpared(decision)
   summary.serving -= tasks.length
-  // A spared task must not hold up the replacement of the broken tasks for which it stands in.
+  // A task that is spared because others are broken must not delay the replacement of those broken tasks.
   summary.doubled -= tasks.length + spared.length
   summary.down += tasks.length
   return tasks
@@ -145,8 +148,8 @@ function beginMoves(
 }
 
 /**
- * Takes the tasks that are missed least first, and of these the lowest slots. A slot whose successor has failed gets one more
- * attempt, after all other slots.
+ * Chooses the slots whose update begins now: the least valuable tasks first, and among equals the lowest slots. A slot whose
+ * successor has failed gets one more attempt, after all other slots.
  */
 function beginUpdates(context: RolloutContext, summary: SlotSummary, resting: RestingSlots): ReplacementPlan['begun'] {
   const count = isHeld(context) || awaitsNetwork(context) ? 0 : updatesAllowed(context.policy, summary)
@@ -164,7 +167,7 @@ function beginUpdates(context: RolloutContext, summary: SlotSummary, resting: Re
       ...summary.outdated.map(({ slotState }) => slotState).filter(accepts),
       ...restingOutdated(context, resting, count + busyCount, accepts),
     ]
-    // A slot is in both lists if it came to rest between two steps of this plan.
+    // A slot is in both lists if it became steady between two steps of this plan.
     const bySlot = new Map(slotStates.map((slotState) => [slotState.slot.number, slotState]))
     return [...bySlot.values()].sort((a, b) => worthIn(a) - worthIn(b) || a.slot.number - b.slot.number).slice(0, count)
   }

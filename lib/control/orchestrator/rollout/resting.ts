@@ -1,4 +1,8 @@
-/** Splits the slots of a service into those that a plan must read and those that it only counts. Pure. */
+/**
+ * Keeps planning cheap for large services. Resting slots (replicas) run steadily and may stay on their nodes, so they are only
+ * counted. Only the other, restless slots are read one by one. The counts come from the store's index, in which a cohort is a
+ * service's tasks of one version, and a share is the part of a cohort on one node.
+ */
 import { levelOf } from '../../../model/level.js'
 import { hasEnded, trialFromMs } from '../../../model/tasks/rollout.js'
 import {
@@ -80,7 +84,10 @@ export function surveyOf(context: RolloutContext): { readonly resting: RestingSl
   return { resting: { ...resting, witnesses, slowest }, restless: new Uint32Array(restless).sort() }
 }
 
-/** Reads the tasks only of a lagging node, which must not hold up a rollout if they have all passed their monitor period. */
+/**
+ * The nodes whose reports are still needed to confirm a monitor period. Individual tasks are read only for a lagging node, which
+ * must not hold up a rollout if they have all passed that period.
+ */
 function witnessesOf(
   { view, service, freshness, policy, reports, nowMs }: RolloutContext,
   { cohorts }: TaskCounts,

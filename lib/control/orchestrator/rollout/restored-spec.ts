@@ -1,4 +1,8 @@
-/** Decides the spec after a rollback: the kept version, with the settings that were changed apart from a version since. Pure. */
+/**
+ * Builds the spec that a rollback restores: the earlier version, plus the lasting changes since then. Those are settings, such as
+ * a scale or a new route, that were changed independently of the task template. A rescue is a rollback after a failure. A guard
+ * is a route's access rule, which a rollback must not remove unnoticed.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { rejectCycle } from '../../../model/spec/checks/check-order.js'
@@ -37,7 +41,10 @@ export function restoredSpec(view: StoreView, service: Service, cause: RollbackC
   return restoredWith(view, service, cause, others)
 }
 
-/** A port of the node may be why the tasks found no capacity, and would then fail the rescue too. */
+/**
+ * True if the restored spec binds a host port that the good version did not. That port may be why the tasks could not be placed,
+ * and would then fail the rollback too.
+ */
 function bindsUntriedPort(good: ResolvedServiceSpec | undefined, { spec, rejection }: RestoredSpec): boolean {
   if (good === undefined || rejection !== undefined) return false
   const tried = claimsOfTask(good.task)
@@ -50,7 +57,8 @@ function restoredWith(view: StoreView, service: Service, cause: RollbackCause, c
   const guarded = (some: readonly CarriedSetting[]) =>
     checked(view, service, cause, keepingGuards(present.routes, carrySettings(source, some), source))
   const isRescue = cause.failure !== undefined
-  // A guard comes off only if somebody reads the warning, and the record shows that the guard came with a version.
+  // An access rule may be removed only by a manual rollback, whose warning somebody reads, and only if the history shows that the
+  // rule came with a version.
   const mayOpen = !isRescue && kept?.find(({ specVersion }) => specVersion === cause.to)?.isTracked
   const fullSpec = mayOpen
     ? checked(view, service, cause, guardingReturned(present, carrySettings(source, changes), source))
@@ -85,7 +93,7 @@ function changesSince(view: StoreView, service: Service, to: number): readonly C
       return { ...change, from: (version && view.spec(id, version.specVersion)?.source) ?? spec }
     })
   if (scaledVersion <= to && !changes.some(isScale)) return changes
-  // A scale answers the present load, and its budget must fit it.
+  // Keep the current scale, which reflects the current load, and the `availability` that fits it.
   return [...changes.filter((change) => !isScale(change)), ...asTheyAre(service, ['mode', 'autoscale', 'availability'])]
 }
 

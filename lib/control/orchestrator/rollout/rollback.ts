@@ -1,4 +1,7 @@
-/** Builds the operation that restores a kept version. Pure. */
+/**
+ * Builds the store operations that roll a service back to a version from its history (`kept`), abort its update, or promote its
+ * canary.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
@@ -64,7 +67,11 @@ export function promotionOps(service: Service): readonly Op[] {
   ]
 }
 
-/** @throws {SkeinError} ERR_SKEIN_PRECONDITION straight after an automatic rollback, where `deploy || rollback` would go too far */
+/**
+ * The version to restore if none is named.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION straight after an automatic rollback, where a script's `deploy || rollback` would
+ * go back one version too far
+ */
 function defaultTarget(view: StoreView, service: Service): number | undefined {
   const { spec, rollout, kept = [] } = service
   if (rollout?.rollback?.failure !== undefined && !rollout.isDismissed) {

@@ -1,4 +1,7 @@
-/** Decides what a host that shuts down still waits for. `replacement` moves the tasks. Pure. */
+/**
+ * Tells a host that is shutting down how many of its tasks are still moving to other nodes, and how long the remaining ones may
+ * take to stop. `replacement.ts` moves the tasks.
+ */
 import type { ShutdownProgress } from '../../../model/nodes/node.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'

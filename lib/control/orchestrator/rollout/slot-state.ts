@@ -1,4 +1,5 @@
-// Reads a slot that may hold two live tasks. Pure.
+// Works out the state of a slot (one replica) during an update, a drain or a rebalance, when it may have two live tasks: the one
+// that is serving, and its replacement.
 
 import type { Task } from '../../../model/tasks/task.js'
 import { hasCapacityFor } from '../../../scheduler/index.js'
@@ -39,13 +40,19 @@ export function slotStateOf(context: RolloutContext, fullSlot: Slot): SlotState 
     : { slot, occupancy }
 }
 
-/** A prepared successor does not take over from an ended task unless its slot has the trial. */
+/**
+ * Hides the new version's tasks, unless this slot was chosen to try that version. A prepared successor must not take over just
+ * because the old task has ended.
+ */
 function withoutUntried({ service: { rollout }, trial }: RolloutContext, slot: Slot): Slot {
   if (rollout === undefined || trial === undefined || trial.slots.has(slot.number)) return slot
   return { ...slot, tasks: slot.tasks.filter(({ specVersion }) => specVersion < rollout.specVersion) }
 }
 
-/** A drain has a deadline, so a good task does not wait for an unproven successor that may never serve. It moves as it is. */
+/**
+ * True if the task should leave its draining node on its old, good version. A drain has a deadline, so it must not wait for a new
+ * version that may never serve.
+ */
 function movesBeforeUpdate(context: RolloutContext, incumbent: Task, successor: Task): boolean {
   const { view, service, ranking } = context
   if (service.rollout?.done !== 0 || !mustLeave(view, incumbent)) return false

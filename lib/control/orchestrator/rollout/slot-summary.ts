@@ -1,4 +1,8 @@
-/** Sorts the slots of a service by what a rollout or a drain has to do with them, and counts them. Pure. */
+/**
+ * Classifies and counts a service's slots (replicas) in one planning pass. The rollout rules use the result to decide what to
+ * replace next, and whether the rollout has failed. A successor is the task that replaces a slot's running task. A task is
+ * unknown if its node cannot currently confirm whether it works.
+ */
 
 import { earlier } from '../../../base/clock.js'
 import { waitsForData } from '../../../model/data/volume.js'
@@ -43,7 +47,9 @@ export class SlotSummary implements PolicyCounts {
   total = 0
   serving = 0
   down = 0
+  /** Serving slots with a second task that is starting or stopping. */
   doubled = 0
+  /** Slots whose new task has not run long enough for the next slot's update to begin. */
   settling = 0
   done = 0
   /** Slots that the rollout has yet to finish. */
@@ -69,20 +75,23 @@ export class SlotSummary implements PolicyCounts {
   unready: Task | undefined
   /** The name of the first node whose report on a monitor period is overdue. */
   unresponsive: string | undefined
-  /** Says which task the rollout waits for, because it is unknown whether that task works. */
+  /** A message that names the unknown task for which the rollout is waiting. */
   unobserved: string | undefined
   /** Why a task may not make way for its successor. */
   stopBlocker: string | undefined
   /** Failures that the rollout's record does not have yet, by slot. */
   readonly failures = new Map<number, RolloutFailure>()
-  /** As in the record, with the new failures. */
+  /** The slots in which the new version has failed, including those in `failures`. */
   readonly failed: Set<number>
   readonly failedAgain: Set<number>
 
   readonly #context: RolloutContext
   /** Undefined unless the rollout is under way. */
   readonly #rollout: Rollout | undefined
-  /** A version has proved nothing while it was cut off, so its monitor periods begin again after a repair. */
+  /**
+   * When the service's network last recovered. Time without a network does not count for a new version, so its monitor periods
+   * start again then.
+   */
   readonly #reconnectedAtMs: number
   /** A task of the first slot that is down while its host reboots. */
   #rebooting: Task | undefined
@@ -169,10 +178,10 @@ export class SlotSummary implements PolicyCounts {
     return isUnknown
   }
 
-  /** Names an unknown task for whose end the slot's task waits. */
+  /** Reports an unknown predecessor that must stop before the slot's task can start. */
   #recordStopping({ tasks }: Slot, task: Task): void {
     const { view, nowMs } = this.#context
-    // A wait for the other's capacity, or for its fence, has no time limit.
+    // There is no time limit on waiting for the predecessor to free its capacity, or to stop by self-fencing.
     const isHeldBack = view.taskCounts(task.service).pendingCount > 0 || task.desired === 'ready'
     for (const other of tasks.filter((each) => !isMeantToRun(each) && !isTerminal(each.observed)))
       if (isHeldBack || nowMs < startsAtMs(view, [other], undefined, task.createdAtMs)) this.recordUnknown(other)

@@ -1,4 +1,7 @@
-/** Turns the changes of a service's tasks into the steps of a plan. Pure. */
+/**
+ * Watches a service's simulated tasks during a dry run, and turns their changes into the steps shown to the user: start, stop,
+ * replace or move, for each slot (replica). Steps that begin together form a wave.
+ */
 import type { PlannedStep, ServicePlan } from '../../../model/tasks/service-plan.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import type { StoreView } from '../../../protocol/store/view.js'

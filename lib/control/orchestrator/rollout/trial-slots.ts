@@ -1,6 +1,7 @@
 /**
- * Decides which slots try a new version until it has passed in one of them. All other slots restart on their good version.
- * Otherwise one lost node and a bad version would take both replicas of a service. Pure.
+ * Decides which slots (replicas) try an update's new version until it has succeeded in one of them. If any other slot needs a new
+ * task meanwhile, it restarts on its previous, good version. Otherwise one lost node and a bad version could take down both
+ * replicas of a service.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -18,7 +19,10 @@ import { isMeantToRun, isServing, lostItsNode } from '../task-predicates.js'
 import { isHeld, type RolloutContext, type VersionTrial } from './context.js'
 import { placementMs } from './policy.js'
 
-/** Bounds the record. Further slots are recognised by their tasks, as they are below `trialSlotsLevel`. */
+/**
+ * The most trial slots that are stored. Further ones are recognised by their tasks, as they are below feature level
+ * `trialSlotsLevel`.
+ */
 const storedMax = 100
 
 /** Undefined unless an update waits for its first slot to pass. A canary chooses its own slots. */
@@ -74,7 +78,7 @@ function triesVersion(view: StoreView, { specVersion, trialSlots }: Rollout, slo
   return [started, holderOf(view, tasks)].some((task) => task !== undefined && task.specVersion >= specVersion)
 }
 
-/** Such a slot may wait indefinitely, so it must not keep the trial from the others. */
+/** True if the slot cannot be scheduled. It may wait indefinitely, so it must not stop other slots from trying the version. */
 function findsNoNode({ view, nowMs }: RolloutContext, tasks: readonly Task[]): boolean {
   const last = tasks.findLast(isMeantToRun)
   if (last === undefined || last.node !== undefined || nowMs < last.createdAtMs + placementMs) return false

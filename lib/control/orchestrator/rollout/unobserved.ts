@@ -1,4 +1,7 @@
-/** Records that a version has had unobserved time, for those who read only the tables: later verdicts, proxies and new leaders. Pure. */
+/**
+ * Stores the fact that an outage, such as that of a container engine, kept a new version's tasks from being observed. The nodes'
+ * reports of such gaps exist only in the leader's memory, but later rollbacks, the proxies and a new leader also need to know.
+ */
 import { levelOf } from '../../../model/level.js'
 import { isProven, wasUnobserved } from '../../../model/tasks/rollout.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
@@ -25,7 +28,10 @@ function isUnrecorded({ service }: RolloutContext, endMs: number): boolean {
   return endMs > (service.unobserved?.atMs ?? 0)
 }
 
-/** When the last outage under a task of the unproven version ended. Infinite while one lasts, and undefined if there was none. */
+/**
+ * When the last outage that affected a task of the new version ended. Infinity while one lasts, and undefined if there was none
+ * or the version has already proved stable.
+ */
 function outageEndMs({ view, service, reports, canary }: RolloutContext): number | undefined {
   if (isProven(service) || levelOf(view.cluster) < 8) return undefined
   const first = service.rollout?.specVersion ?? 0

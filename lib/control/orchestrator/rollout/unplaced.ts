@@ -1,4 +1,4 @@
-/** Explains the slots that a planned change leaves without a new task, and searches for one change that makes room. Pure. */
+/** Explains, at the end of a dry run, why some replicas could not be scheduled, and suggests one change that would let them fit. */
 
 import { describeData } from '../../../model/data/volume.js'
 import { lacksDocker, noDockerAdvice } from '../../../model/nodes/no-docker.js'
@@ -40,7 +40,7 @@ interface Candidate {
   readonly opened?: string
 }
 
-/** Tries each candidate with the scheduler's own filters, and prefers the first that makes room for all. */
+/** Tries each candidate fix with the scheduler's own filters, and prefers the first that lets all tasks fit. */
 function remedyFor(
   view: StoreView,
   id: string,

@@ -1,6 +1,7 @@
 /**
- * Decides all voluntary stops. Rollouts, drains, rebalances, moves of data and the autoscaler ask it which running tasks may
- * go although no successor runs. Their own policies only set the pace. Pure.
+ * Decides which running tasks may be stopped voluntarily although no replacement runs yet, much like a Kubernetes disruption
+ * budget. Rollouts, drains, rebalances, volume moves and the autoscaler all ask here, and their own policies only set the pace. A
+ * task is unknown if its node cannot currently confirm whether it works.
  */
 
 import { isUnderWay } from '../../../model/tasks/rollout.js'
@@ -12,12 +13,12 @@ import { type TaskRanking, taskTier } from './task-ranking.js'
 import { waitText } from './uncertainty.js'
 
 export interface StopDecision {
-  /** The tasks that may stop, all at once. Those that are missed least come first. */
+  /** The tasks that may stop, all at once. The least valuable come first. */
   readonly going: readonly Task[]
   readonly spared: readonly Task[]
-  /** Why the first of them is spared. */
+  /** Why the first task in `spared` must keep running. */
   readonly reason: string | undefined
-  /** An unknown task that keeps them from going. */
+  /** An unknown task that keeps the spared tasks from stopping. */
   readonly awaited?: Task | undefined
   /** `availability.minRunning` does not let all candidates go, even if every unknown task works. */
   readonly isOverBudget: boolean
@@ -74,15 +75,15 @@ function isInOutage(ranking: TaskRanking, task: Task): boolean {
   return ranking.uncertaintyOf(task)?.isBrief === false
 }
 
-/** Tasks of equal worth keep their order. */
+/** Sorts the least valuable tasks first. Tasks of equal worth keep their order. */
 export function inOrderOfGoing({ worthOf }: TaskRanking, tasks: readonly Task[]): readonly Task[] {
   const weighed = tasks.map((task) => ({ task, worth: worthOf(task) }))
   return weighed.sort((a, b) => a.worth - b.worth).map(({ task }) => task)
 }
 
 /**
- * True if no slot that stays works, but one may come to. If none can, waiting would not avoid the gap, as with a lone replica.
- * A fixed `parallelism` does not wait for trials, and may ask for all slots at once.
+ * True if none of the remaining slots works, but one may soon. If none can, waiting would not avoid the downtime, as with a
+ * single replica. A fixed `parallelism` does not wait for monitor periods, and may ask for all slots at once.
  */
 function isLastThatWorks(ranking: TaskRanking, best: Task, leaving: ReadonlySet<number>): boolean {
   const { view, service, spec, policy } = ranking
@@ -100,7 +101,10 @@ function isLastThatWorks(ranking: TaskRanking, best: Task, leaving: ReadonlySet<
   return isWorthWaiting
 }
 
-/** One slot stands for all steady slots of its version and node, unless a transfer may stop some, or some may be unobserved. */
+/**
+ * Counts the slots that have a matching task. One steady slot is checked on behalf of all with the same version and node, unless
+ * a volume transfer may stop some, or some may be unobserved.
+ */
 function countSlots(ranking: TaskRanking, counts: (task: Task) => boolean): number {
   const { view, service, spec } = ranking
   const taskCounts = view.taskCounts(service.id)

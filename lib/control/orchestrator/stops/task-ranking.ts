@@ -1,4 +1,7 @@
-/** What a service would lose with each of its tasks. Pure. */
+/**
+ * Ranks a service's tasks by how much it would lose if each one stopped, so that updates, drains and scale-downs stop the least
+ * valuable first.
+ */
 
 import { isFailing, isUnready } from '../../../model/spec/health.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
@@ -16,7 +19,7 @@ import { policyOf, type RolloutPolicy } from '../rollout/policy.js'
 import { isServing, nodeIsGone } from '../task-predicates.js'
 import { brokenTunnel, type TaskUncertainty, uncertaintyOf } from './uncertainty.js'
 
-/** From the task that is missed least to the one that is missed most. */
+/** From the least valuable task to the most valuable. */
 export const taskTier = {
   /** It gets no traffic. */
   out: 0,
@@ -84,13 +87,13 @@ export class TaskRanking {
     return own ?? (this.isCutOff && this.#cutOffNodes?.has(task.node ?? '') ? brokenTunnel : undefined)
   }
 
-  /** True if one of the service's tasks is at an end of a broken tunnel. */
+  /** True if one of the service's tasks is on a node with a broken WireGuard tunnel. */
   get isCutOff(): boolean {
     this.#cutOffNodes ??= cutOffNodesOf(this.view, this.service)
     return this.#cutOffNodes.size > 0
   }
 
-  /** See `runsGoodProgram`. */
+  /** True if this version has the same task template as an earlier version that is recorded as having worked. */
   isGood(specVersion: number): boolean {
     const isGood = this.#isGood.get(specVersion) ?? runsGoodProgram(this.view, this.service, specVersion)
     this.#isGood.set(specVersion, isGood)
@@ -111,8 +114,9 @@ export class TaskRanking {
   }
 
   /**
-   * A shorter job probably ends within the grace period. Sparing it too would keep a steady stream's workers for ever.
-   * The last jobs of a backlog begin as the load falls, so they must count well before `downAfterMs` is over.
+   * True if the task is running a queue job that is long enough to protect it from a scale-down. A shorter job probably ends
+   * within the grace period, and protecting it too would keep the workers of a steady stream of jobs forever. The last jobs of a
+   * backlog begin as the load falls, so they must count well before `downAfterMs` is over.
    */
   hasLongJob(task: Task): boolean {
     const longMs = Math.min(this.spec.task.stopGraceMs, this.service.spec.autoscale?.downAfterMs ?? Number.POSITIVE_INFINITY) / 2

@@ -21,7 +21,8 @@ export function uncertaintyOf(view: StoreView, reports: NodeReports, task: Task)
   const gap = gapOf(reports, task)
   if (isOpen(gap)) return { why: gap.why, isBrief: false }
   if (node.state !== 'ready') return unresponsive
-  // A new leader learns of gaps from the heartbeats. Those of a worker that sends no observations count too.
+  // A new leader learns of unobserved tasks only from heartbeats, so wait for this node's. Heartbeats without an observation
+  // report count too.
   const { assumedUntilMs } = reports
   return assumedUntilMs !== undefined && awaitsReport(reports, { node: node.id }, assumedUntilMs, 1) ? nodeUnreported : undefined
 }

@@ -1,4 +1,7 @@
-/** Finds the backup mode of bound data, which several services may mount. Pure. */
+/**
+ * Resolves the backup mode of each volume or host directory, which several services may mount with different settings. Data is
+ * identified by its binding: the record of which node has it.
+ */
 
 import { type BackupMode, type MountBackup, mountBackupAt } from '../../../model/data/backup-mode.js'
 import { displaySourceOf, isPath, sourceOf } from '../../../model/data/volume.js'

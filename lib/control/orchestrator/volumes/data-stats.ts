@@ -1,3 +1,7 @@
+/**
+ * Looks up the figures that are shown for a volume: its size, the times of its newest snapshot (copy) and off-site backup, and
+ * whether a scheduled snapshot is overdue.
+ */
 import { newestBackupOf } from '../../../protocol/store/resources/backup/restore-points.js'
 import { sizesByName } from '../../../protocol/store/resources/disk/queries.js'
 import { newestGoodCopies } from '../../../protocol/store/resources/transfer/queries.js'

@@ -1,11 +1,17 @@
-/** Tells the data that a rebuild's tasks wait for from the data that removed slots have left. Pure. */
+/**
+ * During a rebuild (disaster recovery), distinguishes lost data that tasks are waiting for from data that only removed replicas
+ * used.
+ */
 
 import { isPath, slotOfPath } from '../../../model/data/volume.js'
 import { lostBindings } from '../../../protocol/store/resources/cluster/rebuild.js'
 import { boundVolumesOfTask, slotsInUse } from '../../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
-/** The lost directories of slots that an operator has scaled away. A parked slot, or a service at 0, will need its data again. */
+/**
+ * The lost directories of slots (replicas) that an operator has scaled away. Slots that are only parked, as by autoscaling, and
+ * services at 0 replicas will need their data again.
+ */
 export function leftOverData(view: StoreView): ReadonlySet<string> {
   const paths = lostBindings(view).flatMap(({ name }) => (isPath(name) ? name : []))
   const isScaledAway = (name: string): boolean =>

@@ -1,4 +1,7 @@
-/** Begins the copies that services' `backup` schedules. Of the times that passed without a leader, one is made up. Pure. */
+/**
+ * Starts, on the leader, the volume snapshots (called copies here) that a service's `backup` setting schedules. Each is a
+ * transfer, normally to another node. All times that were missed without a leader result in one snapshot.
+ */
 
 import { createHash } from 'node:crypto'
 import { messageOf } from '../../../base/errors.js'
@@ -20,7 +23,10 @@ import { listedMs } from './plan-transfers.js'
 import { dueAfter, keepOf, type SlotSnapshotSchedule, schedulesOf, servingTaskOf } from './schedules.js'
 import { absenceOf } from './targets.js'
 
-/** A copy waits this long for a starting task in which `before` can run. A longer wait would make the copy overdue. */
+/**
+ * How long a snapshot waits for a starting task in which its `before` command can run. A longer wait would make the snapshot
+ * overdue.
+ */
 const taskWaitMs = 25_000
 /** No table changes when a backup stops waiting, so the planner checks again after this time. */
 const backupWaitMs = 1_000

@@ -1,4 +1,8 @@
-/** Decides when data copies may go. The leader's controller deletes those that are dropped. Pure. */
+/**
+ * Decides when extra copies of volume data (`spare` records) are no longer needed, such as an expired copy, or the source of a
+ * move once the tasks are healthy on the target. They are marked as dropped here, and a controller on the leader deletes the
+ * data.
+ */
 import { isRunCopy } from '../../../model/data/copy-volume.js'
 import type { DataCopy } from '../../../model/data/transfer.js'
 import { instantReports, type NodeReports } from '../../../model/tasks/reports.js'
@@ -30,13 +34,14 @@ function planCleanupOf(view: StoreView, copy: DataCopy, nowMs: number, reports: 
     kind === 'copy' || kind === 'upload' || copy.retired ? isDropped && !nodeOfCopy(view, copy) : view.node(node) === undefined
   if (isLost) return only({ op: 'spare.forget', id })
   if (isDropped || isInUse(view, copy) || isRunCopy(copy)) return emptyStep
-  // After a restore that was given up midway, the undo copy is the only whole state of the data.
+  // After a restore that was abandoned midway, the undo copy is the only complete version of the data.
   if (copy.isUndo && names.some((name) => view.volume(name)?.awaits === 'restore')) return emptyStep
   if (expiresAtMs !== undefined)
     return expiresAtMs <= nowMs ? only({ op: 'spare.drop', id, kind }) : { ops: [], wakeAtMs: expiresAtMs }
   if (kind !== 'source' || activeTransferOf(view, names)?.kind === 'restore') return emptyStep
   const trial = trialOf(view, names, atMs, nowMs, reports)
-  // A service that is scaled to 0 has yet to try the data. So has one that was removed after it had failed with it.
+  // Keep the source if a service that is scaled to 0 has yet to try the moved data, or if one was removed after it had failed
+  // with that data.
   const isUnused = trial.state === 'idle' && !isTried && !slotsWithData(view).some((slot) => usesData(view, slot, names))
   if (trial.state === 'healthy' || isUnused) return only({ op: 'spare.release', id })
   const isNewlyTried = !isTried && tasksWithData(view, names).some(({ observedAtMs }) => observedAtMs >= atMs)

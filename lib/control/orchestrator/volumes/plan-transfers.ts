@@ -1,6 +1,9 @@
 /**
- * Takes each transfer through its phases. Before the switch the source is the truth, so every fault leads back to it. After the
- * switch the target is the truth, and only an operator goes back. Pure.
+ * Takes each transfer (a move, snapshot or restore of volume data) through its phases. A move is `copying` while its tasks still
+ * run, then `stopping` them, `syncing` the rest in a last pass, and `starting` them on the target.
+ *
+ * Until the volume is switched to the target, the source is authoritative, and every failure falls back to it. Afterwards the
+ * target is authoritative, and only an operator can go back.
  */
 
 import { canRevert, legIdOf, warnedMs } from '../../../model/data/restore.js'
@@ -79,7 +82,10 @@ function failureOf(view: StoreView, transfer: Transfer): string | undefined {
   return isDue && target !== undefined ? unsuitabilityOf(view, names, target, transfer.stack) : undefined
 }
 
-/** A job must not run twice, so it is waited for. */
+/**
+ * Stops the tasks that use the data, and waits for them to exit. A job that has started is left to finish, because it must not
+ * run twice.
+ */
 function holdingOps(view: StoreView, transfer: Transfer): readonly Op[] {
   const { id, names, phase } = transfer
   const live = tasksWithData(view, names).filter((task) => !isTerminal(task.observed))
@@ -119,7 +125,10 @@ function stopBlocker(view: StoreView, transfer: Transfer, nowMs: number, reports
   return why === undefined ? undefined : { code: 'blocked', why }
 }
 
-/** The planner leaves the controller's reasons alone, unless it has one of its own. */
+/**
+ * Records why the transfer is waiting. Without a cause, it clears only a reason that this planner set, and not one from the
+ * transfer controller.
+ */
 function waits(transfer: Transfer, cause: TransferReason | undefined): readonly Op[] {
   const { id, pass } = transfer
   const reason = cause === undefined ? '' : legacyTransferText(cause)

@@ -1,4 +1,8 @@
-/** Decides which safeguards of a restore fit on its target's disks. The staged copy comes before the undo copy. Pure. */
+/**
+ * Decides which safeguards of a volume restore fit on the target's disks. The staged copy is the snapshot, fetched from another
+ * node before anything is overwritten. The undo copy saves the data that will be overwritten. If only one fits, the staged copy
+ * has priority.
+ */
 interface Disk {
   readonly sizeBytes: number
   readonly freeBytes: number

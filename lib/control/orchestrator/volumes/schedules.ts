@@ -1,4 +1,8 @@
-/** The schedules and the retention of bound data. They follow from the services' specs, whether or not a task runs. Pure. */
+/**
+ * Derives the schedules and retention of volume snapshots (called copies here) from the services' `backup` settings, whether or
+ * not a task runs. Data is named by its binding, the record of which node has a volume or directory. `before` is a command that
+ * runs in the task ahead of a snapshot.
+ */
 
 import { defaultTimezone, nextCronMs } from '../../../model/apps/cron.js'
 import { coversNames, isActive, sharesName, type Transfer } from '../../../model/data/transfer.js'

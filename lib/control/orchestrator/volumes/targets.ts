@@ -1,4 +1,7 @@
-/** Decides which nodes can take data, and the tasks that follow it. Pure. */
+/**
+ * Decides which nodes can receive a volume in a move or restore. The tasks that use the data (its followers) must be able to run
+ * there too. `names` always lists the volumes or directories concerned.
+ */
 
 import { isActive, type TransferPlan } from '../../../model/data/transfer.js'
 import { describeData, marksLevel } from '../../../model/data/volume.js'
@@ -116,7 +119,10 @@ function staysMessage(view: StoreView, stack: StackNode, to: Node): string {
     : `${stays}; move it with \`${stackMoveCommand(stack, to.name)}\``
 }
 
-/** The decision of a service that cannot do without its tasks with this data now. `isOverBudget` needs no reports. */
+/**
+ * The decision of the first service that cannot let its tasks with this data stop now, if any. Its `isOverBudget` is valid even
+ * without `reports`.
+ */
 export function stopBlockerOf(
   view: StoreView,
   names: readonly string[],

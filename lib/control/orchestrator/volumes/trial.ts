@@ -1,4 +1,7 @@
-/** Decides whether the tasks have proved healthy with data that has come to their node. Pure. */
+/**
+ * Decides, after a volume move or restore, whether the tasks have run healthily with the data on its new node. The trial stays
+ * `open` until they have.
+ */
 
 import { describeData, displaySourceOf, waitsForData } from '../../../model/data/volume.js'
 import { namesData } from '../../../model/legacy-text/tasks.js'
@@ -26,7 +29,10 @@ export type DataTrial =
       readonly lacksOtherData?: true
     }
 
-/** @param sinceMs When the data came. */
+/**
+ * @param names The volumes or directories that were transferred.
+ * @param sinceMs When the data arrived.
+ */
 export function trialOf(
   view: StoreView,
   names: readonly string[],

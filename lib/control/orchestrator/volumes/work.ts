@@ -1,4 +1,8 @@
-/** What the nodes have to do for a transfer now, and what follows from their responses. The leader's controller carries it out. Pure. */
+/**
+ * Decides what the nodes must do next for a transfer (a move, snapshot or restore of volume data), and how to react to a failure.
+ * A controller on the leader carries it out. Early passes copy data while the tasks still run, so that the last pass is short. A
+ * restore has legs: `fetch` the snapshot, `save` an undo copy, `write`, and if necessary `revert`.
+ */
 
 import { canRevert, isMidway, noUndoWarning } from '../../../model/data/restore.js'
 import { isActive, type Transfer } from '../../../model/data/transfer.js'
@@ -8,14 +12,14 @@ import type { Op } from '../../../protocol/store/command.js'
 import { tasksWithData } from '../../../protocol/store/resources/transfer/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
-/** `refresh` is an early pass that only keeps the target close while the tasks may not stop yet. */
+/** `refresh` is an early pass that only keeps the target up to date while the tasks may not stop yet. */
 export type TransferWork = 'prepare' | 'early-pass' | 'refresh' | 'last-pass'
 
 /** Each transfer has a container on both nodes, and more of them only share the same disk and network. */
 const transfersAtOnceMax = 2
 /** After an early pass that sent no more than this, the last pass takes about a second. */
 const caughtUpBytes = 64 * 1024 * 1024
-/** Data that changes faster than it travels never catches up. */
+/** A limit is needed, because data that changes faster than it is copied never catches up. */
 const earlyPassesMax = 4
 /** The tasks are stopped this often before a transfer gives up. */
 const interruptionsMax = 3
@@ -68,7 +72,7 @@ export function isCaughtUpAfter(view: StoreView, { kind, names, leg }: Transfer,
 
 export interface TransferFailure {
   readonly why: string
-  /** Another attempt would meet the same. */
+  /** Another attempt would fail in the same way. */
   readonly isFinal: boolean
   readonly errorsInARow: number
 }

@@ -1,4 +1,7 @@
-/** Gathers a service's access log. Each node has the lines of the requests that it has taken. */
+/**
+ * Collects a service's HTTP access log on a manager. Every node is asked, because each logs only the requests that its own proxy
+ * received.
+ */
 import { setMaxListeners } from 'node:events'
 import { anySignal } from '../../../../base/async/any-signal.js'
 import { Channel } from '../../../../base/async/channel.js'

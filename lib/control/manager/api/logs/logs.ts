@@ -1,4 +1,7 @@
-/** The `logs` stream: finds what was asked for, and chooses where its lines come from. */
+/**
+ * The manager's handler for the `logs` stream. It resolves the service or task to a scope (the tasks whose lines are wanted), and
+ * fetches the lines from the nodes. From feature level 5, nodes also retain the logs of tasks that the cluster no longer lists.
+ */
 
 import { isSkeinError, SkeinError } from '../../../../base/errors.js'
 import { levelOf } from '../../../../model/level.js'
@@ -18,7 +21,7 @@ import { mergeLogs } from './merge-logs.js'
 import { type LogScope, rejectConflicts, retainedLogs } from './retained-logs.js'
 
 export async function* logs(deps: ControlDeps, query: MethodParams<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
-  // Only the leader may set `kept`: it makes a node take an id for that of a service.
+  // Drop the caller's `kept`, which only the leader may set: it makes a node treat the requested id as a service id.
   const { kept: _, ...request } = query
   const { signal } = context
   const { store, clock, agentLogs: open } = deps

@@ -1,4 +1,8 @@
-/** Gathers the lines that the nodes have of a service. Every node is asked, because no table says where its tasks once ran. */
+/**
+ * Collects a service's logs on a manager, including the lines that nodes have retained from tasks that the cluster no longer
+ * lists. Every node is asked, because the store does not record where such tasks ran. Notices are extra lines that tell the
+ * reader what is missing.
+ */
 import { setMaxListeners } from 'node:events'
 import { abortable } from '../../../../base/async/abort.js'
 import { anySignal } from '../../../../base/async/any-signal.js'
@@ -22,8 +26,9 @@ export type LogDeps = Pick<ControlDeps, 'store' | 'agentLogs' | 'clock'>
 
 export interface LogScope {
   readonly service: string
+  /** Narrows the scope to one slot (replica), or to one task of it. Empty for the whole service. */
   readonly kept: LogRequest['kept'] & object
-  /** The scope has no earlier lines, so none were deleted. */
+  /** When the service or task was created. Log deletions before that time cannot affect it. */
   readonly createdAtMs?: number | undefined
   /** The tasks in the scope that the cluster lists now. */
   tasks(): readonly Task[]
@@ -62,7 +67,7 @@ export function rejectConflicts({ follow, untilMs, head, tail, access }: LogRequ
     throw invalidOption('head', 'head does not go with follow, tail or access; leave one of them out', head)
 }
 
-/** Yields the present lines sorted by time, then the notices, and with `follow` then the new lines. */
+/** Yields the existing lines sorted by time, then the notices, and with `follow` then the new lines. */
 export async function* retainedLogs(
   deps: LogDeps,
   scope: LogScope,
@@ -111,7 +116,7 @@ export async function* retainedLogs(
 
 const byTime = (a: LogLine, b: LogLine): number => a.at.getTime() - b.at.getTime()
 
-/** The present lines of these nodes, sorted by time, and the notices that say what the lines do not cover. */
+/** Returns the nodes' existing lines, sorted by time, and the notices about what is missing. */
 export async function gatherLogs(sources: Sources, scope: LogScope, request: LogRequest, signal: AbortSignal) {
   const searches = isSearch(request)
   const hosts = new Set(sources.listed.map(({ node }) => node))

@@ -1,4 +1,7 @@
-/** Warns when a restart or a rollback in Compose mode replaces a service's containers. Pure. */
+/**
+ * Builds the warning for a restart or rollback that replaces a service's containers. In Compose mode, users expect containers to
+ * be reused.
+ */
 
 import type { Service } from '../../../../model/spec/service.js'
 import { containerKeyOf, newContainerText, shareContainers, startFirstText } from '../../../../model/stacks/container-reuse.js'

@@ -1,4 +1,7 @@
-/** Evaluates a change of several objects by the state that it leaves behind. Pure. */
+/**
+ * Checks a change of several objects, such as a stack deploy, against a namespace's quotas. It evaluates the final state, so
+ * whatever the change removes is credited against what it adds.
+ */
 
 import type { PayloadKind } from '../../../../model/data/payload.js'
 import { sealingBytesMax } from '../../../../model/data/secret.js'
@@ -57,7 +60,10 @@ export function rejectEndState(view: StoreView, tenant: Namespace, change: Check
   if (last) rejectSurge(view, tenant.name, `service ${last.name}`, demandIn(view, tenant.name, 'unfinished'), peak)
 }
 
-/** Earlier values give way as each new value is written. */
+/**
+ * Checks the quotas for secrets or configs. Dispensable earlier values count as freed, because they are deleted as new values are
+ * written.
+ */
 function rejectPayloads(view: StoreView, namespace: string, kind: PayloadKind, added: readonly SizedPayload[]): void {
   if (added.length === 0) return
   const items = [
@@ -74,7 +80,10 @@ function rejectPayloads(view: StoreView, namespace: string, kind: PayloadKind, a
   rejectSum(view, namespace, kind, `${kind}Bytes`, items)
 }
 
-/** The rejection names the first item that does not fit after everything is given back. */
+/**
+ * Throws if the items together exceed the quota. Reductions count first, and the error names the first addition that does not
+ * fit.
+ */
 function rejectSum(
   view: StoreView,
   namespace: string,
@@ -95,7 +104,10 @@ function rejectSum(
   rejectOverQuota(view, namespace, quota, { subject: `${kind} ${first}`, used, more: toUnit(sum) })
 }
 
-/** What a release that begins will give back, and what it will add to the history. Nothing in `default`. */
+/**
+ * Predicts the effect of a stack deploy on quotas: the resources that it will free (`overlap`), and the bytes that it will add to
+ * the stack's history (`comingBytes`). Empty for the `default` namespace, which has no quotas.
+ */
 export function forecastOf(
   view: StoreView,
   of: Pick<Release, 'namespace' | 'stack'>,

@@ -1,4 +1,7 @@
-/** The public fields of a service that depend on its mode and its dependencies. Pure. */
+/**
+ * Computes the API fields of a service that depend on its mode (replicated, global or job) and on its start gate. The gate delays
+ * a service's tasks while it waits for something else, such as a dependency or a pre-deploy task.
+ */
 
 import { levelOf } from '../../../../model/level.js'
 import type { Service as ServiceRecord } from '../../../../model/spec/service.js'

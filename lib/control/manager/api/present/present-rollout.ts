@@ -1,4 +1,4 @@
-/** Rollouts and kept versions as the public API shows them. Pure. */
+/** Converts a service's stored rollout state and version history to their public API form. */
 
 import { serviceReasonOf } from '../../../../model/legacy-text/service.js'
 import { describeServiceReason } from '../../../../model/reasons/service.js'
@@ -21,7 +21,8 @@ export function presentRollout(
   const spec = view.spec(service.id, service.specVersion)
   const cause = serviceReasonOf(record.reason)
   const isUntried = cause?.code === 'rollout-untried'
-  // Clients wait for a rollout that is under way, and this one cannot end before the service gets a task.
+  // Show the rollout as `pending` if it cannot finish before the service gets a task. Clients would otherwise keep waiting for
+  // it.
   const isPending = isUnderWay(record) && spec !== undefined && isUntried && isIdle(view, service.id, spec)
   const isFrozen = isUnderWay(record) && service.stopped !== undefined
   const phase = isPending || isFrozen ? 'pending' : record.phase
@@ -48,7 +49,7 @@ export function presentRollout(
   return { rollout, update: { state: swarmState(record), message: reason || `${done} of ${total} slots done` } }
 }
 
-/** Adds the requests that the leader has counted for an open canary. */
+/** Adds the request counts of a canary that is still on trial. */
 export function withRequests(presented: Service, record: ServiceRecord, traffic: CanaryTraffic | undefined): Service {
   const { rollout } = presented
   if (rollout?.canary === undefined || traffic?.period !== periodOf(record) || openCanaryOf(record) === undefined)

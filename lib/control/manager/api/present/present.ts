@@ -1,4 +1,4 @@
-/** Replicated records as the public API shows them. Pure. */
+/** Converts the store's records of services, tasks, nodes, networks and keys to the objects that the public API returns. */
 
 import type { KeyValue } from '../../../../model/apps/kv.js'
 import { legacyNodeText } from '../../../../model/legacy-text/nodes.js'
@@ -52,7 +52,7 @@ export interface LiveClusterState {
   load(node: string): ReportedLoad | undefined
   /** The failed write after which the node's peer exited, if this manager has heard of one. */
   diskError?(node: string): string | undefined
-  /** Set while no leader can record a node's silence: whether the node does not answer this manager. */
+  /** Whether a node is unresponsive to this manager. It is set only while there is no leader to record that in the store. */
   readonly isSilent?: ((node: NodeRecord) => boolean) | undefined
   /** Why a pending task is not placed; known on the leader. */
   pendingReason(task: TaskRecord): TaskReason | undefined
@@ -217,7 +217,10 @@ export function serviceNameOf(view: Pick<StoreView, 'service' | 'spec'>, task: T
   return view.service(task.service)?.spec.name ?? view.spec(task.service, task.specVersion)?.name ?? task.service
 }
 
-/** A drain names a tenant's task `shop/web.1`. A caller that reaches one namespace gets only the tasks of that one. */
+/**
+ * Filters the names of the tasks that a node's drain has stopped, which have the form `shop/web.1` in namespace `shop`. A caller
+ * that is confined to one namespace sees only its own, without the prefix.
+ */
 export function withOwnTasks(node: Node, principal: Principal): Node {
   const ownNamespace = confinedNamespaceOf(principal)
   if (node.drain === undefined || ownNamespace === undefined) return node
@@ -226,7 +229,7 @@ export function withOwnTasks(node: Node, principal: Principal): Node {
   return { ...node, drain: { ...node.drain, stopped: own.map((name) => name.slice(prefix.length)) } }
 }
 
-/** Sums up the tasks on a node, of the services that count. */
+/** Sums the tasks on a node and their reserved resources, for the services that `counts` accepts. */
 export function reservationsOf(
   view: StoreView,
   node: string,
@@ -297,7 +300,7 @@ export function presentNode(view: StoreView, node: NodeRecord, liveState: LiveCl
   }
 }
 
-/** The default network has no timestamps and uses the cluster's founding time. */
+/** The default network has no timestamps, and uses the cluster's creation time. */
 export function presentNetwork(
   view: StoreView,
   { id, name, labels, version, createdAtMs, updatedAtMs, engine, namespace, note, routedSubnet }: NetworkRecord,
@@ -333,7 +336,10 @@ export function presentKeyChange({ key, version, value, namespace }: KeyValue, a
   return { id: key, version, createdAt: at, updatedAt: at, value: ownCopy(value), ...inNamespace(namespace) }
 }
 
-/** A caller in this process gets the response itself. Changing the stored bytes would make this manager's tables differ. */
+/**
+ * Copies stored bytes for a response. A caller in this process gets the response by reference, and changing the stored bytes
+ * would make this manager's tables diverge.
+ */
 export function ownCopy(value: Uint8Array): Uint8Array {
   return new Uint8Array(value)
 }

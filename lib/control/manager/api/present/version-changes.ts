@@ -1,4 +1,4 @@
-/** The differences between a service's versions, in a form that every reader may see. Pure. */
+/** Lists the differences between a service's versions, with sensitive values redacted so that every role may read them. */
 
 import { changedFields } from '../../../../model/spec/changed-fields.js'
 import type { Service, ServiceSpec } from '../../../../model/spec/service.js'
