@@ -1,3 +1,7 @@
+/**
+ * The agent's side of one session, which is a node's registration with the leader. Over it, the node sends heartbeats, receives
+ * its task assignments and reports task states.
+ */
 import { abortable } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'

@@ -70,7 +70,7 @@ export interface AgentOptions {
   readonly logger?: Logger
   /** Connects to the leader. Called again whenever the last connection is lost. */
   readonly connect: (signal: AbortSignal) => Promise<AgentLink>
-  /** Receives the latest report of each task for other readers than the leader. */
+  /** Receives the latest report of each task for gossip, which reaches the leader even without a session. */
   readonly rows?: ReportSink
   /** Is notified of every change to a task on this node. */
   readonly witness?: TaskStateListener
@@ -79,7 +79,7 @@ export interface AgentOptions {
   readonly routes?: TaskRoutes | undefined
   /** Unpacks `task.files`. The agent closes it. */
   readonly folders?: TaskFolders
-  /** Where and for how long the lines of tasks are kept. Without it, they end with their tasks. */
+  /** Where and for how long task logs are kept. Without it, a task's logs are lost when the task is removed. */
   readonly logs?: LogRetention & { readonly dir: string | undefined }
   readonly reportFiles?: DriverHost['reportFiles']
   /** Called whenever the leader sends the addresses of the managers. */
@@ -103,7 +103,7 @@ const reconnect = { firstMs: 100, maxMs: 2_000 }
 const waitMaxMs = 30_000
 /** Redirections followed without a wait: two managers that name each other must not be asked in a tight loop. */
 const redirectsMax = 3
-/** How long a stopping agent waits for the answer to its leave request, and again for the answer to its final reports. */
+/** How long a stopping agent waits for the response to its leave request, and again for the response to its final reports. */
 const leaveTimeoutMs = 1_000
 /** Time limit for closing a driver, so that a hung driver cannot block shutdown. */
 const driverCloseMs = 15_000
@@ -111,8 +111,9 @@ const removedReason: HaltReason = { code: 'node-lost', detail: 'the node was rem
 const stoppedReason: HaltReason = { code: 'peer-stopped', detail: '' }
 
 /**
- * The worker's side of a session: connects to the leader, runs the assigned tasks and reports their states. Tasks keep running
- * without a session, except self-fencing tasks (`selfFenceAfterMs`).
+ * Runs the tasks of one node. It connects to the leader, opens a session (the node's registration), runs the assigned tasks and
+ * reports their states. Tasks keep running without a session, except self-fencing tasks (`selfFenceAfterMs`), which stop so that
+ * they never run twice.
  * Source: Docker Swarm's agent.
  */
 export class Agent implements AsyncDisposable {
@@ -235,7 +236,7 @@ export class Agent implements AsyncDisposable {
     this.#ended = Promise.race([failed, loop])
   }
 
-  /** The description travels only in a registration. */
+  /** Registers again, because the node's description is sent only when a session opens. */
   #statusChanged(): void {
     if (this.#stopped === undefined) this.registerAnew()
   }
@@ -265,17 +266,20 @@ export class Agent implements AsyncDisposable {
     return this.stop()
   }
 
-  /** Lines of a task of this node. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+  /**
+   * The log lines of a task on this node.
+   * @throws {SkeinError} ERR_SKEIN_NOT_FOUND
+   */
   logs(task: string, options: LogOptions = {}): AsyncIterable<UnitLogLine> {
     return taskLogs(this.#worker, task, options)
   }
 
-  /** The tasks by which this node knows the names of its logs. */
+  /** The tasks whose logs this node is collecting. */
   loggedTasks(): readonly AssignedTask[] {
     return this.#logs?.tasks() ?? []
   }
 
-  /** The lines that this node has of a service, also of tasks that are gone. */
+  /** Searches this node's retained logs of a service, including those of removed tasks. */
   async *retainedLogs(service: string, request: LogRequest, signal: AbortSignal): AsyncGenerator<NodeLine> {
     if (this.#logs !== undefined) yield* searchRetainedLogs(this.#logs, service, request, signal)
   }

@@ -1,4 +1,7 @@
-/** Passes a caller's input and output to a task with `attach`, and ends the task if the caller goes away. */
+/**
+ * Runs on a task's node. Connects a caller's stdin and output to a task with `attach`, as `docker run -i` does, and stops the
+ * task if the caller disconnects. A unit is the driver's handle for the task.
+ */
 import { whenAborted } from '../../base/async/abort.js'
 import { invokeCallback } from '../../base/user-code.js'
 import type { ExecOptions } from '../../model/tasks/task-io.js'
@@ -8,7 +11,10 @@ import type { TaskRunner } from './task-runner.js'
 export async function attachToTask(runner: TaskRunner, { signal, input, onOutput }: ExecOptions): Promise<number> {
   const { attach, stopGraceMs } = runner.task.spec
   let isHalfFed = false
-  /** The input ends only after the task if the caller has gone, so that the task cannot take half of it for the whole. */
+  /**
+   * If the caller disconnects, the input stays open until the task has ended, so that the task cannot mistake truncated input for
+   * complete input.
+   */
   async function* fullInput() {
     for await (const item of input ?? []) {
       if (signal.aborted) break

@@ -1,4 +1,7 @@
-/** Calls the methods of a driver on which the start of its peer depends. */
+/**
+ * Calls the runtime driver methods that a peer's startup waits for, with a timeout and logging, so that a driver that hangs
+ * cannot block the peer for ever.
+ */
 import { whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
@@ -27,7 +30,7 @@ export async function callDriver<T>(
 ): Promise<T> {
   if (driver.isSelfSupervised) return await call()
   const name = `driver ${driver.name}: ${method}`
-  // A call that is about to finish may do so before the peer closes its driver.
+  // When the peer stops, give the call `stopWaitMs` to finish before it is abandoned and the driver is closed.
   const [abandoned, done] = [new AbortController(), new AbortController()]
   const unlisten = whenAborted(signal, () =>
     whenAborted(

@@ -46,7 +46,7 @@ export interface FenceDeps {
 /** Longest time between checks. Timers may pause while the host sleeps, so one long timer could fire too late. */
 const checkIntervalMs = 250
 
-/** Enforces `ruleFence` with a timer while there are self-fencing tasks. */
+/** Enforces `decideFencing` with a timer while there are self-fencing tasks. */
 export class Fence {
   readonly #deps: FenceDeps
   #contact: Moment | undefined

@@ -1,6 +1,6 @@
 /**
- * Hands out the ids of this node's generic resources. A task holds its ids from its preparation to its end. They are stored with
- * the task, so a task that outlives the peer keeps them.
+ * Allocates the ids of this node's generic resources, such as GPUs. A task holds its ids from its preparation to its end. They
+ * are stored with the task, so a task that outlives the peer's process keeps them.
  */
 import { abortable } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
@@ -15,7 +15,7 @@ export class GenericPool {
   readonly #allocated = new Map<string, GenericIds>()
   #released = deferred()
 
-  /** @param retained The ids of the container that a task would start again. */
+  /** @param retained Returns the ids of the existing container that a task will reuse, if any. */
   constructor(declared: GenericIds = {}, retained = (_task: AssignedTask): GenericIds | undefined => undefined) {
     this.#retained = retained
     this.#declared = declared
@@ -49,7 +49,10 @@ export class GenericPool {
     this.#released = deferred()
   }
 
-  /** The slot's earlier task may still hold the ids, because the two never run their container at the same time. */
+  /**
+   * The ids of the container that the task reuses, if they are free. The previous task of the same replica may still hold them,
+   * because the two never run that container at the same time.
+   */
   #reclaim(task: AssignedTask): GenericIds | undefined {
     const retained = this.#retained(task)
     const others = [...this.#allocated].flatMap(([id, ids]) => (id.startsWith(`${task.service}.${task.slot}.`) ? [] : [ids]))

@@ -1,4 +1,8 @@
-/** Probes one task, one probe at a time, and carries out the decisions of `health-rules`. */
+/**
+ * Runs one task's health check or readiness check on its node, one probe at a time; `health-rules` interprets the results. A
+ * probe is inconclusive, and does not count as a failure, if it cannot reach the task or the task is paused. A unit is the
+ * driver's handle for the task.
+ */
 
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
@@ -19,9 +23,9 @@ export interface HealthWatch extends ProbeTarget {
   readonly probeErrors?: ProbeErrors | undefined
   /** Called after each probe, with the reason if it failed. */
   readonly onProbe: (fault: string | undefined) => void
-  /** Called after every probe, with the reason if it has no result. */
+  /** Called after every probe, with the reason if it was inconclusive. */
   readonly onReach?: ((kind: 'health' | 'ready', sentMs: number, reason: string | undefined) => void) | undefined
-  /** Called once, when unreached probes have held up the start for as long as the check allows a start to take. */
+  /** Called once, when inconclusive probes have delayed the start for as long as the check allows a start to take. */
   readonly onHeldUp?: (reason: string) => void
 }
 
@@ -129,7 +133,7 @@ async function probeWithin(watch: HealthWatch, timeoutMs: number, signal: AbortS
   }
 }
 
-/** A faulty method must neither excuse every failed probe nor end the checks. */
+/** An exception from the driver's method counts as not paused. It must neither excuse every failed probe nor end the checks. */
 function wasPaused({ unit }: Pick<HealthWatch, 'unit'>, withinMs: number): boolean {
   return Boolean(tryCallback('unit.wasPausedWithin', () => unit.wasPausedWithin?.(withinMs)))
 }

@@ -28,7 +28,10 @@ const outputBytesMax = 400
 /** The node lacks the files, processes or memory for a probe. None of that tells anything about the task. */
 const nodeErrors = /^E(?:MFILE|NFILE|AGAIN|NOMEM|NOBUFS)$/
 
-/** Resolves with the reason if the probe fails, after `onDelay` if it has not reached the task. Never rejects. */
+/**
+ * Resolves with undefined if the probe passes, and otherwise with the reason. If the probe could not reach the task because of a
+ * problem on the node, `onDelay` is called first. Never rejects.
+ */
 export async function runHealthProbe(
   { command, http, tcp }: HealthCheck,
   target: ProbeTarget,
@@ -45,8 +48,9 @@ export async function runHealthProbe(
 }
 
 /**
- * Node adds `- SwimState` to the error of a connection that never left this host, for lack of a route or a port. Without that mark,
- * EHOSTUNREACH means that nobody has the task's address. No request reaches such a task either, so it must be replaced.
+ * True if the error is the node's fault, not the task's. Node.js adds `- Local` to the error of a connection that never left this
+ * host, for lack of a route or a port. Without that suffix, EHOSTUNREACH means that nothing has the task's address. No request
+ * reaches such a task either, so it must be replaced.
  */
 function isNodeError(error: unknown): boolean {
   const { code = '', message = '' } = ((error as Error | undefined)?.cause ?? error ?? {}) as NodeJS.ErrnoException

@@ -54,11 +54,12 @@ export function readinessAfter(was: Readiness, fault: string | undefined, retrie
   if (fault === undefined) return { reason: undefined, failures: 0 }
   const failures = was.failures + 1
   if (was.reason === undefined) return { reason: failures < retries ? undefined : fault, failures }
-  // Each new reason is a write to the log, and a command's output may differ every time. So reasons change ever more seldom.
+  // Each new reason is a write to the Raft log, and a command's output may differ every time. So the reason is updated only after
+  // 1, 2, 4, 8... failures.
   return { reason: was.reason === '' || Number.isInteger(Math.log2(failures)) ? fault : was.reason, failures }
 }
 
-/** A task that fails is probed often, so that it leaves the traffic soon and returns soon. */
+/** A failing task is probed more often, so that it stops receiving traffic soon, and receives it again soon after it recovers. */
 export function readyDelayMs({ failures }: Readiness, ageMs: number, intervalMs: number): number {
   return failures === 0 ? intervalMs : Math.min(intervalMs, 1_000, Math.max(firstDelayMs, ageMs / 2))
 }

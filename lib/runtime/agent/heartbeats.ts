@@ -1,3 +1,7 @@
+/**
+ * Sends a node's heartbeats to the leader. Each response sets the next interval, and confirms contact for self-fencing tasks,
+ * which stop without it. On request, a heartbeat also reports when the node could not observe its tasks.
+ */
 import { abortable } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
@@ -18,7 +22,10 @@ interface BeatParts {
 const timeoutLeastMs = 1_000
 /** Lower bound for the period that a manager asks for. Prevents a tight loop. */
 const periodLeastMs = 10
-/** The leader times heartbeats to the end of a new task's monitor period, which it can do only in a reply. */
+/**
+ * A heartbeat is sent this soon after a task starts. The leader schedules a heartbeat for the end of the task's monitor period
+ * (`monitorMs`), and can do that only in a response.
+ */
 const afterStartMs = 200
 
 /**

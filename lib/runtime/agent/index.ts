@@ -1,8 +1,10 @@
 /**
- * agent: the worker's side. Runs the tasks assigned to this node and reports their states.
+ * The agent runs on each node and executes the tasks that the leader assigns to it. It keeps a session with the leader, starts
+ * and stops tasks through runtime drivers, runs their health checks, collects their logs and reports their states. It stores its
+ * tasks on disk, so that it can recover them after a restart.
+ * Source: Docker Swarm's agent.
  *
  * May import: base, wire, storage, model, contract, overlay/transport, files, drivers. Must never know: raft, the store.
- * Source: Docker Swarm's agent.
  * @module
  */
 export { Agent, type AgentLink, type AgentOptions } from './agent.js'

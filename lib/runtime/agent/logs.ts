@@ -3,8 +3,8 @@ import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import type { AgentWorker } from './worker.js'
 
 /**
- * Lines of a task of this node, on demand.
- * @throws {SkeinError} ERR_SKEIN_NOT_FOUND at once when no such task is here
+ * Reads the log lines of a task on this node from its driver.
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND synchronously, if this node has no such task
  */
 export function taskLogs(worker: AgentWorker, task: string, options: LogOptions): AsyncIterable<UnitLogLine> {
   const runner = worker.runner(task)

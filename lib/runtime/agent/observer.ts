@@ -1,6 +1,7 @@
 /**
- * Finds the times in which this node cannot observe a task. A task is observed while its driver answers a ping in time and its probes
- * return results. Heartbeats carry the gaps to the leader, which counts such time neither for nor against a version.
+ * Tracks the periods ("gaps") in which this node cannot tell whether a task works: its driver does not respond to pings in time,
+ * or its probes have no result. Heartbeats report the gaps to the leader. A rollout watches each new task for a monitor period,
+ * and counts a gap neither for nor against the new version.
  */
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
@@ -34,11 +35,14 @@ interface Pings {
   why: string | undefined
 }
 
-/** A slower response restarts the monitor periods of the driver's tasks. Until then it holds up the reports on the whole node. */
+/**
+ * The ping timeout. A slower response restarts the monitor periods of the driver's tasks. Until it expires, a pending ping delays
+ * the observation report of the whole node (`lagMs`).
+ */
 const responseTimeoutMs = 3_000
 /** The time between pings while no monitor period waits for one. */
 const idlePingMs = 5_000
-/** The time between pings without a session. A monitor period may be running, and no leader can say so. */
+/** The time between pings without a session. A monitor period may be running, and there is no leader to request pings. */
 const lonePingMs = 1_000
 /** Heartbeats repeat a gap for this long after its end, so that a new leader needs no history. */
 const retentionMs = 3_600_000
@@ -59,7 +63,11 @@ export class ObservationTracker {
     this.#deps = deps
   }
 
-  /** Call when the leader has replied to a heartbeat. The next heartbeat vouches for this moment if the pings are answered by then. */
+  /**
+   * Call when the leader has replied to a heartbeat. If the pings succeed before the next heartbeat, that heartbeat reports the
+   * tasks as observed up to this moment.
+   * @param wanted `fresh` pings now. `recent` accepts a successful ping within `idlePingMs`.
+   */
   replied(wanted: 'fresh' | 'recent'): void {
     this.#repliedMs = this.#deps.clock.now()
     this.#endLonePings?.()
@@ -67,7 +75,7 @@ export class ObservationTracker {
     this.#pingDrivers(wanted)
   }
 
-  /** Pings go on until the next reply. Otherwise an engine could be out during an election, and nobody would notice. */
+  /** Keeps pinging until the next reply. Otherwise an engine outage during an election would go unnoticed. */
   sessionEnded(): void {
     if (this.#pings.size === 0 || this.#closed.signal.aborted) return
     this.#endLonePings ??= this.#deps.clock.every(lonePingMs, () => this.#pingDrivers('fresh'))
@@ -78,13 +86,16 @@ export class ObservationTracker {
     this.#endLonePings?.()
   }
 
-  /** @param why Why the probe has no result. Undefined if it has one. */
+  /**
+   * Records the outcome of a probe.
+   * @param reason Why the probe has no result. Undefined if it has one.
+   */
   probed(task: string, check: 'health' | 'ready', sentMs: number, reason: string | undefined): void {
     if (reason === undefined) this.#close(task, check)
     else this.#open(task, check, sentMs, reason)
   }
 
-  /** The task has outlived an earlier peer. Nobody has probed it since that peer ended. */
+  /** Records a gap for a task that survived a restart of the peer, and so was not probed for an unknown time. */
   adopted(task: string): void {
     this.#open(task, 'peer', this.#deps.clock.now() - longAgoMs, 'its peer was restarted')
     this.#close(task, 'peer')
@@ -156,7 +167,7 @@ export class ObservationTracker {
     }
   }
 
-  /** The first reason stays while the gap lasts, because each new reason of a rollout is written to the log. */
+  /** The first reason stays while the gap lasts, because each new reason of a rollout is written to the Raft log. */
   #open(task: string, cause: Cause, sinceMs: number, why: string): void {
     const gap = this.#gaps.get(task) ?? { sinceMs, untilMs: sinceMs, why, causes: new Set() }
     this.#gaps.set(task, gap)

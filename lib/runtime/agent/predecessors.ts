@@ -1,6 +1,7 @@
 /**
- * Decides which stopping tasks of this node a task must outwait, so that its data never has two writers. The leader orders them
- * too, but it does not wait for a node that is down. When that node returns, it is told to stop and to start at once. Pure.
+ * Decides which stopping tasks on this node must exit before a new task starts, so that its volumes never have two writers. The
+ * leader also orders the tasks, but does not wait for a node that is down. When that node returns, it receives the stop and the
+ * start together. Pure.
  */
 
 import { posix } from 'node:path'
@@ -8,7 +9,7 @@ import { copyPathOf, filesVolumeOf } from '../../model/data/files.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 import { filledSpec } from './templates.js'
 
-/** The volumes and paths that the task writes and does not call shared. */
+/** The volumes and paths that the task writes, except mounts that are marked `shared`. */
 export function writtenData(task: AssignedTask, node: string): readonly string[] {
   if (task.spec.mounts === undefined) return []
   return (filledSpec(task, node).mounts ?? []).flatMap((mount) => {
@@ -18,7 +19,10 @@ export function writtenData(task: AssignedTask, node: string): readonly string[]
   })
 }
 
-/** Other replicas, and other services that stay, write the data side by side on purpose. A removed service may have been renamed. */
+/**
+ * True if `stopping` writes the same data, and is either the same replica or being removed, as after a service was renamed. Other
+ * replicas and services share the data on purpose.
+ */
 export function isPredecessor(stopping: AssignedTask, task: AssignedTask, node: string): boolean {
   const isReplaced = stopping.desired === 'remove' || (stopping.service === task.service && stopping.slot === task.slot)
   return isReplaced && writtenData(stopping, node).some((source) => writtenData(task, node).includes(source))

@@ -1,8 +1,14 @@
-/** Collects the checks whose probes do not reach their tasks, so that the node shows one error for each driver. */
+/**
+ * Tracks the health and readiness checks whose probes cannot reach their tasks, and reduces them to one error per driver for the
+ * node's description.
+ */
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 
-/** Each change costs a registration and a write to the log. An error that passes within this time is not shown. */
+/**
+ * Each change makes the node register with the leader again, which is a write to the Raft log. An error that resolves within this
+ * time is not reported.
+ */
 const settleMs = 2_000
 
 export class ProbeErrors {

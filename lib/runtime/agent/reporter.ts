@@ -1,3 +1,8 @@
+/**
+ * Reports the states of this node's tasks to the leader. Only the latest state of each task is kept, and reports are sent in
+ * batches, one at a time. Every new session (the node's registration with the leader) resends all states, so a lost connection or
+ * a change of leader loses nothing. Gossip is the fallback while there is no session.
+ */
 import { abortable } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { changesHealth } from '../../model/spec/health.js'
@@ -22,7 +27,10 @@ export type SendReports = (reports: readonly TaskReport[]) => Promise<{ readonly
  * busy node sends few, large messages.
  */
 export class StatusReporter {
-  /** The gossip rows. They carry what the leader must learn even without a session: ends at once, other states while there is none. */
+  /**
+   * Publishes reports through gossip, which reaches the leader without a session. Terminal states always go there, and other
+   * states only while there is no session.
+   */
   readonly #sink: ReportSink | undefined
   readonly #latest = new Map<string, TaskReport>()
   readonly #due = new Set<string>()

@@ -1,4 +1,7 @@
-/** Tells whether a task is the one that is assigned under its id. A manager that was put back to a snapshot reuses ids. Pure. */
+/**
+ * Lets the agent check that a task that it already has is the same as the one now assigned under its id. A manager whose disk was
+ * restored from an earlier snapshot reuses task ids. Pure.
+ */
 
 import { resolvedTaskFields } from '../../model/spec/resolved-fields.js'
 import { comparisonOf } from '../../model/spec/spec-change.js'

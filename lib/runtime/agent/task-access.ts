@@ -1,4 +1,7 @@
-/** Serves commands, files and stats for the tasks of this node. */
+/**
+ * The node's side of exec, attach, file copy and stats requests for its running tasks. It passes them to the task's unit, which
+ * is the driver's handle for the task. A command's input arrives in separate `input` requests that carry the command's id.
+ */
 import { PassThrough } from 'node:stream'
 import { abortable } from '../../base/async/abort.js'
 import { anySignal } from '../../base/async/any-signal.js'
@@ -13,7 +16,7 @@ import type { AgentWorker } from './worker.js'
 
 /** Each command holds a process and a few pieces of input and output. Further commands are refused. */
 const commandsMax = 64
-/** The share of one namespace other than `default`. */
+/** The limit for each namespace other than `default`. */
 const commandsOfTenantMax = 16
 
 interface Running {

@@ -1,6 +1,6 @@
 /**
- * The unpacked code of this node's processes: one folder for each service and version. A folder goes once no task needs it. What
- * a process has written into its folder is set aside first.
+ * Unpacks the uploaded code (`task.files`) of this node's process tasks, into one folder per service and version. A folder is
+ * deleted once no task needs it. Files that a process wrote into it are first moved ("set aside") to the directory `written`.
  */
 import { execFile } from 'node:child_process'
 import { createReadStream } from 'node:fs'
@@ -21,17 +21,20 @@ export interface FolderUser {
 /** `dir` is a path in the peer's directory. Without it, the folders are temporary. */
 export type TaskFoldersParts = Pick<DriverHost, 'dir' | 'logger' | 'blobs' | 'reportFiles'>
 
-/** Each version of a service that writes a log into its folder leaves a folder, so their number is bounded. */
+/** The number of set-aside folders kept per service. A service that writes a log into its folder leaves one with every version. */
 const setAsideMax = 3
-/** A version's directory holds these. The time of `unpacked` tells sent files from written ones. */
+/**
+ * The entries of a version's directory: the code and two marker files. The modification time of `unpacked` distinguishes uploaded
+ * files from those that a process wrote.
+ */
 const parts = { code: 'code', unpacked: 'unpacked', synced: 'synced' } as const
 const setAsideDir = 'written'
 
 export class TaskFolders {
   readonly #parts: TaskFoldersParts
-  /** One unpacking or removal at a time leaves the disk to the log and to running tasks. */
+  /** One unpacking or removal at a time leaves disk bandwidth for the Raft log and for running tasks. */
   readonly #serially = limitConcurrency(1)
-  /** The folders that are whole, in the order of their last use. */
+  /** The completely unpacked folders, in the order of their last use. */
   readonly #ready = new Set<string>()
   readonly #syncs = new Set<Promise<void>>()
   #root: string | undefined

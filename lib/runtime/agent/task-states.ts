@@ -1,3 +1,9 @@
+/**
+ * The state machine of one task on its node. `nextTaskAction` maps the observed and desired states to an action, and
+ * `stateAfterStep` maps the action's outcome to the next observed state. The agent owns every transition from `accepted` on, and
+ * states only advance. A unit is the driver's handle for the task, such as a container or a process.
+ * Source: Docker Swarm's agent (swarmkit `exec.Do`).
+ */
 import { assert, unreachable } from '../../base/assert.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import { canAdvance, type DesiredState, isTerminal, type TaskState, taskStateRank } from '../../model/tasks/task.js'
@@ -100,7 +106,7 @@ export function laterDesired(a: DesiredState, b: DesiredState): DesiredState {
 
 const desiredOrder: readonly DesiredState[] = ['ready', 'running', 'shutdown', 'remove']
 
-/** True if the reason of a unit's end also explains the probes that failed just before. */
+/** True if the engine was lost or the task was evicted. That also explains any probes that failed just before. */
 export function endsFromOutside({ reason }: TaskEnd): boolean {
   return reason?.code === 'engine-lost' || reason?.code === 'evicted'
 }

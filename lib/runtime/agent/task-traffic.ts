@@ -1,3 +1,8 @@
+/**
+ * The interfaces through which the agent drives its node's proxy, service discovery and routed networks, and helpers that put the
+ * resulting ports and service addresses into a task's environment. The catalog is the leader's list of reachable services and
+ * tasks.
+ */
 import type { RoutedPlan } from '../../model/routed/plan.js'
 import type { CatalogUpdate, ServiceVariable } from '../../model/traffic/catalog.js'
 import { variableOf } from '../../model/traffic/port.js'
@@ -25,7 +30,10 @@ export interface TaskTraffic {
 
 /** Lets the tasks of this node find services. */
 export interface TaskNames extends ContainerNames {
-  /** Opens the task's local addresses of services, until `close`. Undefined if it gets none. */
+  /**
+   * Opens a loopback port for each service that the task can reach, until `close`, and returns the `SKEIN_SVC_` variables for
+   * them. Undefined if the task gets none.
+   */
   variablesOf(task: AssignedTask, signal: AbortSignal): Promise<AssignedTask['serviceVariables']>
 }
 
@@ -35,7 +43,7 @@ export interface TaskRoutes extends ContainerRoutes {
   setPlan(plan: RoutedPlan | null): void
 }
 
-/** Tasks share their variables, and so also the text of each value. */
+/** Caches each variable's value, so that tasks that share a variable also share its string. */
 const values = new WeakMap<ServiceVariable, string>()
 
 function addressOf(variable: ServiceVariable): string {

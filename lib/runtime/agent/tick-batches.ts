@@ -5,10 +5,13 @@ import { setImmediate } from '../../base/timers.js'
  * including Raft's on a manager. With a smaller batch a busy manager starts its tasks slowly.
  */
 const itemsPerTick = 50
-/** For all peers of a process together. Each tick also serves the links of all of them, so 50 would leave tasks too small a share. */
+/**
+ * The limit for all peers in one process together. Each tick also serves all their connections, so 50 would leave tasks too small
+ * a share.
+ */
 const itemsPerTickOfAll = 500
 
-/** All peers of a process share its event loop, and so its ticks. This is the last tick that has been given away. */
+/** The latest tick in which work has been reserved. It is module state, because all peers of a process share one event loop. */
 let tick: { items: number; readonly begun: Promise<void> | undefined; readonly over: Promise<void> } | undefined
 
 /** Processes the items in order, and yields to the event loop between batches. */
@@ -22,7 +25,7 @@ export async function inTickBatches<T>(items: readonly T[], work: (some: readonl
   }
 }
 
-/** Undefined if the present tick has capacity. */
+/** Reserves capacity in a tick, and returns a promise for that tick's start. Undefined if the current tick has capacity. */
 function reserveTick(items: number): Promise<void> | undefined {
   if (tick === undefined || tick.items + items > itemsPerTickOfAll) {
     const begun = tick?.over

@@ -1,4 +1,8 @@
-/** Starts and stops one unit. A driver may be untyped code that is late, fails halfway or hangs. Whatever was started is stopped. */
+/**
+ * Starts and stops a unit, which is a driver's handle for one task. A custom driver may be slow, fail halfway or hang, so its
+ * calls get timeouts and warnings, and whatever was started is stopped. A unit with `isSelfSupervised`, such as a Docker
+ * container's, gets no timeout for `start` and `remove`.
+ */
 import { abortable, whenAborted } from '../../base/async/abort.js'
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
@@ -190,7 +194,7 @@ export function checkUnit(unit: Unit, { id, spec: { driver } }: AssignedTask): U
   throw new SkeinError('ERR_SKEIN_TASK_REJECTED', message, { task: id })
 }
 
-/** The driver interface carries text, of any length. */
+/** Converts a driver's message, which may have any length, into a structured reason. */
 export function driverReason(reason: unknown): TaskReason {
   return parseTaskText(messageOf(reason).slice(0, messageMaxChars))
 }

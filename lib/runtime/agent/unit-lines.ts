@@ -2,7 +2,10 @@ import { kindOf, warnOfFailure } from '../../base/user-code.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import type { Unit } from '../drivers/driver.js'
 
-/** Reads a custom driver's `logs`, which may be async by mistake. A failure is also a warning, since the reader may be the node. */
+/**
+ * Reads and validates the log lines of a custom driver's task. Its `logs` method may be async by mistake. A failure is also
+ * emitted as a warning, because the reader may be the node's log collector and not a user.
+ */
 export async function* checkedLines(unit: Unit, options: LogOptions): AsyncGenerator<UnitLogLine> {
   try {
     const lines = (await Promise.resolve(unit.logs(options))) ?? []

@@ -1,3 +1,9 @@
+/**
+ * Applies the leader's task assignments on this node. A `complete` assignment lists all of the node's tasks, and an incremental
+ * one only the changes. Each task gets a `TaskRunner`, which drives the task's unit (the driver's handle for it). A task's state
+ * is stored on disk before it starts, so that a restarted peer can adopt what still runs. A self-fencing task is one that must
+ * stop when the node loses contact with the leader.
+ */
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
@@ -75,7 +81,7 @@ export class AgentWorker {
   readonly #runners = new Map<string, TaskRunner>()
   /** The self-fencing runners. They have their own map because every assignment scans them. */
   readonly #fenced = new Map<string, TaskRunner>()
-  /** The unfinished tasks whose units tell their usage. They are scanned every two seconds. */
+  /** The unfinished tasks whose units report resource usage. They are scanned every two seconds. */
   readonly #measurable = new Set<TaskRunner>()
   /** Tasks being removed, each with any new assignment that has arrived for its id meanwhile. */
   readonly #leaving = new Map<string, AssignedTask | undefined>()
@@ -180,7 +186,7 @@ export class AgentWorker {
   }
 
   /**
-   * Applies assignments and resolves when they are stored, or the disk is late. Tasks start and stop in the background.
+   * Applies assignments, and resolves when they are stored or the disk write is overdue. Tasks start and stop in the background.
    * @throws {SkeinError} ERR_SKEIN_STORAGE
    */
   async apply(assignments: Assignments): Promise<void> {
@@ -215,7 +221,10 @@ export class AgentWorker {
     if (type === 'complete' && !this.#options.disk?.isStalled) this.writes.releaseStarts()
   }
 
-  /** Removes the tasks that cannot serve as the ones assigned under their ids. `#assign` then queues those behind them. */
+  /**
+   * Removes each task that differs from the one now assigned under its id, which happens after a manager is restored. `#assign`
+   * then queues the new task until the removal is done.
+   */
   #forgetOthers(tasks: readonly AssignedTask[], checksSpecs: boolean): void {
     for (const task of tasks) {
       const runner = this.#runners.get(task.id)
@@ -254,7 +263,7 @@ export class AgentWorker {
     for (const { task, report } of continued) this.#report(task, report)
     for (const { task, report } of put) {
       if (this.#runners.has(task.id)) continue
-      // The task counts as failed because this node lost its rows. The managers do not know that yet.
+      // The task counts as failed because this node lost its stored task states. The managers do not know that yet.
       if (task.ended === undefined && isTerminal(report.state)) this.#report(task, report)
       this.#begin(task, report, undefined)
     }
@@ -457,7 +466,8 @@ export class AgentWorker {
       healthChanged: () => {
         this.#saw(runner)
         this.#report(runner.task, runner.report)
-        // A kept task must not return to the traffic through a restart of the peer. If the write fails, the first probes decide.
+        // Store the readiness, so that an unready task that survives a restart of the peer does not get traffic again. If the
+        // write fails, the first probes decide.
         if (task.spec.ready) this.#options.db.write({ put: [{ task: runner.task, report: runner.report }] }).catch(() => {})
       },
       record: (report) => {
@@ -505,9 +515,10 @@ export class AgentWorker {
     const { db, reporter, logger, clock } = this.#options
     logger.debug({ task: report.id, state: report.state, why: report.message }, 'task')
     if (isTerminal(report.state)) this.#reserve(task, -1)
-    // Heartbeats continue while the disk is stalled, and would vouch for a task that has crashed.
+    // If storing a failure takes long, report the exit early. Heartbeats continue while the disk is stalled, so the leader would
+    // count the crashed task as running.
     const cancel = report.state === 'failed' ? clock.after(cleanupQuietMs, () => reporter.exited(report.id)) : undefined
-    // Until a task is prepared, its stored assignment says all that a restart needs.
+    // States before `ready` are not stored, because the stored assignment is all that a restart needs.
     if (report.state === 'ready' || report.state === 'starting') {
       const isCurrent = (): boolean => runner.report.state === report.state && !runner.isStopping
       await this.writes.putBeforeStart({ task, report }, isCurrent)
@@ -520,7 +531,8 @@ export class AgentWorker {
     this.#options.witness?.saw(current, report)
     this.#report(current, report)
     if (isTerminal(report.state)) this.#options.folders?.sweep()
-    // Only now, because heartbeats would otherwise vouch for the task before its end is on its way to the leader.
+    // Forget the task's observation gaps only after its exit is queued for the leader. Otherwise a heartbeat could present it as
+    // observed and running.
     if (isTerminal(report.state)) this.observer.forget(report.id)
     this.#options.logs?.reached(report.id, report.state)
   }
@@ -553,7 +565,7 @@ export class AgentWorker {
     this.#options.witness?.saw(task, report)
   }
 
-  /** Never rejects. */
+  /** Passes an error to `onFault`. Never rejects. */
   async #guarded(work: Promise<void>): Promise<void> {
     try {
       await work

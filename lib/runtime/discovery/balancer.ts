@@ -1,3 +1,9 @@
+/**
+ * The load balancer that picks a task for each connection or request. It uses only the node's copy of the catalog (the leader's
+ * list of services and tasks) and local counters, so it works without a manager. It first filters out unavailable tasks, then
+ * chooses between the canary and the old version, and finally applies the policy: least busy, round robin, or a hash of the
+ * client's address.
+ */
 import { hashText, mixBits } from '../../base/hash.js'
 import type { Random } from '../../base/random.js'
 import type { CatalogTask } from '../../model/traffic/catalog.js'
@@ -13,9 +19,12 @@ export interface BalancerRequest {
   readonly source?: string | undefined
   /** The id of a task that is chosen as long as it takes traffic, whatever the policy. Any other id is ignored. */
   readonly prefer?: string | undefined
-  /** The id of a node whose tasks come first, within the version whose turn it is. The `source` policy ignores it. */
+  /** The id of a node whose tasks are preferred, within the chosen version. The `source` policy ignores it. */
   readonly near?: string | undefined
-  /** The id of the task that has failed this request first. Its version keeps the turn, so that retries raise no canary's share. */
+  /**
+   * For a retry, the id of the task that first failed this request. The retry stays with that task's version, so that retries do
+   * not raise a canary's share.
+   */
   readonly after?: string | undefined
 }
 
@@ -30,9 +39,11 @@ export class Balancer {
   readonly #withdrawn = new Set<string>()
   /** The next position for round robin, by service. */
   readonly #cursors = new Map<string, number>()
-  /** With one position for both versions, a share of 50 percent would skip every second task. */
+  /**
+   * Canaries have their own round-robin position. With one for both versions, a share of 50 percent would skip every second task.
+   */
   readonly #canaryCursors = new Map<string, number>()
-  /** By service, the percent of a choice that is owed to its canaries. */
+  /** By service, an accumulator that grows by the canary percentage with each pick. A canary is chosen whenever it reaches 100. */
   readonly #owed = new Map<string, number>()
 
   constructor(catalog: Catalog, random: Random) {
@@ -69,6 +80,7 @@ export class Balancer {
     else this.#busy.set(task, busy)
   }
 
+  /** Makes the task a last resort until `untilMs`. */
   avoid(task: string, untilMs: number): void {
     if (this.#catalog.task(task) !== undefined && !this.isAvoided(task, untilMs)) this.#avoidedUntilMs.set(task, untilMs)
   }
@@ -77,7 +89,7 @@ export class Balancer {
     return (this.#avoidedUntilMs.get(task) ?? 0) > nowMs
   }
 
-  /** Never picks this task again. Its node reports a drain before the catalog does, and also while the managers are away. */
+  /** Never picks this task again. Its node reports a drain before the catalog does, even while no manager is reachable. */
   withdraw(task: string): void {
     if (this.#catalog.task(task) !== undefined) this.#withdrawn.add(task)
   }
@@ -99,7 +111,10 @@ export class Balancer {
     return [preferred, alive].find((tasks) => tasks.length > 0) ?? allowed
   }
 
-  /** Gives canaries their share. A version without a candidate leaves its share to the other. */
+  /**
+   * Narrows the tasks to either the canaries or the others, according to the canary percentage. If one side has no candidate, the
+   * other gets everything.
+   */
   #ofOneVersion(
     tasks: readonly CatalogTask[],
     { service, balance, source = '', after }: BalancerRequest,
@@ -113,7 +128,7 @@ export class Balancer {
     return isDue ? canaries : tasks.filter(({ canary }) => canary === undefined)
   }
 
-  /** Unlike chance, a running sum gives the exact share also to a few requests. */
+  /** Uses an accumulator instead of a random draw, so that the share is exact even for a few requests. */
   #isCanaryDue(service: string, percent: number, after: string | undefined): boolean {
     const failed = after === undefined ? undefined : this.#catalog.task(after)
     if (failed !== undefined) return failed.canary !== undefined

@@ -8,7 +8,10 @@ type Counts = Pick<CanaryReport, 'period'> & Record<'canary' | 'old', Count>
 /** Just below the shortest timeout that clients commonly use. */
 const shortTimeoutMs = 900
 
-/** Counts one proxy's requests by version, for the services that have a canary. The counts only grow, so any leader can ask for them. */
+/**
+ * Counts one proxy's requests and errors separately for the canary and the old version of a service, so that the leader can
+ * evaluate the canary. The totals are cumulative within the canary's `period`, so a new leader can read them too.
+ */
 export class CanaryCounter {
   readonly #catalog: Catalog
   readonly #id: string
@@ -39,7 +42,8 @@ export class CanaryCounter {
   /** Counts a request that has ended. @param task The task that was chosen for it. */
   countResponse(task: string, outcome: RequestOutcome): void {
     const result = classifyOutcome(outcome)
-    // Such a request is no error, but it stays unanswered. Otherwise a hung canary with impatient clients would be promoted.
+    // A request whose client gave up is not an error, but stays counted as unanswered. Otherwise a hung canary with impatient
+    // clients would be promoted.
     if (result === 'abandoned' && (outcome.durationMs ?? 0) >= shortTimeoutMs) this.sent(task)
     const count = result === 'abandoned' ? undefined : this.#countOf(task)
     if (count === undefined) return
@@ -48,8 +52,8 @@ export class CanaryCounter {
   }
 
   /**
-   * Counts a request for which the task refused the connection. Another task hides that from the client, but a version that
-   * does not listen would otherwise be promoted without a single error.
+   * Counts a refused connection as an error, once the canaries have had time to start (`isWatched`). A retry on another task
+   * hides it from the client, so a version that does not listen would otherwise be promoted without a single error.
    */
   refused(task: string): void {
     if (this.#catalog.service(this.#catalog.task(task)?.service ?? '')?.canary?.isWatched)

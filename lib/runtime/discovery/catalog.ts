@@ -3,7 +3,10 @@ import type { CatalogService, CatalogTask, CatalogUpdate } from '../../model/tra
 import { preferHealthy } from './prefer-healthy.js'
 import { fullNamesOf } from './service-names.js'
 
-/** A node's copy of the catalog. It stays as it is while no manager can be reached. */
+/**
+ * A node's copy of the catalog: the reachable services with their routes, ports and tasks, which the leader sends to every node.
+ * It keeps its last contents while no manager can be reached.
+ */
 export class Catalog {
   readonly #services = new Map<string, CatalogService>()
   readonly #tasks = new Map<string, CatalogTask>()
@@ -15,6 +18,8 @@ export class Catalog {
   #byName: Map<string, CatalogService> | undefined
 
   apply(input: CatalogUpdate): void {
+    // Undo the encoding for older skein versions: stand-in entries are meant only for them, and `tenant` and `guarded` carry
+    // fields that they must not use.
     const services = input.services
       .filter(({ isStandIn }) => !isStandIn)
       .map((each) => (each.tenant || each.guarded ? { ...each, ...each.tenant, ...each.guarded } : each))

@@ -10,7 +10,7 @@ import type { EndpointRow } from '../../protocol/contract/peers/endpoint-rows.js
 import type { Catalog } from './catalog.js'
 import { preferHealthy } from './prefer-healthy.js'
 
-/** A row as the public view needs it. */
+/** One gossiped row: a task's address on one network. `owner` is the id of the node that runs it. */
 export interface CachedEndpointRow {
   readonly network: NetworkRef
   readonly owner: string

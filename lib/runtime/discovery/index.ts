@@ -1,5 +1,7 @@
 /**
- * discovery: finds the tasks of a service and chooses among them. Pure.
+ * Service discovery and load balancing. Each node keeps a copy of the catalog, which is the leader's list of reachable services
+ * and tasks. This folder resolves names and ports from it, picks a task for each connection, and counts traffic for canaries and
+ * autoscaling. It does no I/O, and needs no manager to serve a request.
  *
  * May import: base, model, contract. Must never know: sockets, timers, how the catalog and rows arrive.
  * @module

@@ -1,4 +1,7 @@
-/** Names a port of a service so that tasks of earlier spec versions understand it too. */
+/**
+ * Identifies a service's port in a way that also matches the ports of tasks from earlier spec versions, which still serve during
+ * a rollout.
+ */
 import type { Protocol, TaskPort } from '../../model/traffic/port.js'
 
 export interface PortRef {

@@ -1,10 +1,10 @@
-/** How a request has ended. */
+/** How a proxied HTTP request ended. Canary evaluation and traffic metrics classify it with `classifyOutcome`. */
 export interface RequestOutcome {
   /** 499 if the client left before the response began. */
   readonly status: number
-  /** The task has failed after the head of its response. */
+  /** The task failed after it had sent the response headers. */
   readonly isBrokenOff?: boolean
-  /** The request has opened a lasting stream, and was counted then. */
+  /** The request opened a long-lived stream, and was counted at that time. */
   readonly isCounted?: boolean
   readonly grpcStatus?: number | undefined
   readonly durationMs?: number
@@ -14,12 +14,12 @@ export interface RequestOutcome {
 const grpcErrors: ReadonlySet<number | undefined> = new Set([2, 4, 12, 13, 14, 15])
 
 /**
- * A client that leaves sooner has changed its mind. One that waited this long has given up on the task. Without this rule, a version
- * that hangs would be promoted, because clients give up long before the proxy answers 504.
+ * A client that disconnects after waiting this long counts as a failure of the task; an earlier disconnect does not. Without this
+ * rule, a version that hangs would be promoted, because clients give up long before the proxy responds 504.
  */
 const waitMaxMs = 5_000
 
-/** `abandoned` says nothing about the task. */
+/** `abandoned` means that the client disconnected early, which counts neither for nor against the task. */
 export function classifyOutcome({
   status,
   isBrokenOff,

@@ -30,7 +30,8 @@ export function namesOn(network: string, services: readonly CatalogService[]): R
     for (const name of new Set([...fullNamesOf(service), shortNameOf(service), ...ownAliases].map((each) => each.toLowerCase())))
       byName.set(name, [...(byName.get(name) ?? []), service])
   }
-  // A worker often copies the settings of a web service, and must not get a share of its clients.
+  // Service names and aliases override container hostnames. A background worker often copies the settings of a web service,
+  // including its hostname, and must not get a share of its clients.
   const plain = [...byHostname, ...byName]
   return new Map([...plain.map(([name, named]) => [`${name}.${domain}`, named] as const), ...plain])
 }

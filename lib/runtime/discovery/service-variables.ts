@@ -1,4 +1,7 @@
-/** Decides which SKEIN_SVC_ variables a task gets. Pure. */
+/**
+ * Decides which `SKEIN_SVC_NAME` environment variables a task gets: one for each service with a TCP port on its networks, and one
+ * for each named TCP port. Each will hold a loopback address at which the node forwards connections to that service. Pure.
+ */
 
 import type { CatalogService, ServiceVariable } from '../../model/traffic/catalog.js'
 import type { NetworkRef } from '../../model/traffic/network.js'

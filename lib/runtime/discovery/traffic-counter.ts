@@ -15,10 +15,15 @@ export interface OpenTraffic {
   readonly kind: 'connections' | 'inFlight'
 }
 
-/** Clients that leave after `waitedMs` count as errors once more than `excused` have done so without a success in between. */
+/**
+ * Requests that clients abandon after at least `waitedMs` count as errors, once there are more than `excused` without a success
+ * in between.
+ */
 const leavers = { waitedMs: 900, excused: 3, idsMax: 10_000 }
 
-/** Counts what one proxy passes on. An id is that of a service or of a task. */
+/**
+ * Counts one proxy's requests, errors and latencies, for usage metrics and autoscaling. An id is that of a service or of a task.
+ */
 export class TrafficCounter {
   #counts = new Map<string, Counts>()
   #sinceMs: number
@@ -88,7 +93,7 @@ export class TrafficCounter {
     return report
   }
 
-  /** A task that hangs causes no other error if its clients have short timeouts. */
+  /** Counts an abandoned request. A task that hangs causes no other error if its clients have short timeouts. */
   #left(id: string): void {
     const count = (this.#leavers.get(id) ?? 0) + 1
     if (this.#leavers.size >= leavers.idsMax) this.#leavers.clear()

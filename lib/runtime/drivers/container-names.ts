@@ -1,4 +1,8 @@
-/** What a driver reports so that its containers can find services by name. */
+/**
+ * The interface through which a driver registers its containers with the node's DNS server and proxy, so that they can reach
+ * services by name. It also defines the layout of a bridge's subnet: containers use the lower half, and the DNS server and the
+ * services' virtual addresses use the upper half.
+ */
 import { formatIPv4, type Subnet } from '../../model/traffic/subnet.js'
 
 /** The bridge of a cluster network on this node. Containers use only the lower half of its subnet. */
@@ -23,7 +27,10 @@ export interface NamedContainer {
   readonly service: string
   /** The bridges to which the container is attached, one for each of its cluster networks. */
   readonly bridges: readonly NetworkBridge[]
-  /** The DNS servers that the node asks for other names. With none the node refuses, and the engine asks its next server. */
+  /**
+   * The DNS servers to which the node forwards other names. If there are none, it refuses the query, and the engine tries its
+   * next server.
+   */
   readonly forwardTo: readonly string[]
   /** The container may already send packets, from addresses that are not known yet. */
   readonly isStarting?: boolean
@@ -44,8 +51,8 @@ export interface ContainerNames {
 export const probeName = 'skein-host-check'
 
 /**
- * The proxy's listeners lie above the ports of outgoing connections. A host's firewall must admit them, because it sees a packet
- * after its redirection.
+ * The port range of the proxy's listeners, above the ephemeral range. A host's firewall must allow these ports, because it sees a
+ * packet after it has been redirected.
  */
 export const listenerPorts = { from: 61_000, count: 4_500 }
 

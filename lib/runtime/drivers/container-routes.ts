@@ -1,4 +1,7 @@
-/** What the Docker driver needs from its node for containers on routed networks. */
+/**
+ * What the Docker driver needs from its node for containers on routed networks, which connect containers on different nodes
+ * through WireGuard tunnels.
+ */
 import type { NetworkRef } from '../../model/traffic/network.js'
 import type { Subnet } from '../../model/traffic/subnet.js'
 

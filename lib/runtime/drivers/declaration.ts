@@ -2,11 +2,12 @@ import { abilitiesOf, abilityNamesOf, type Declarations } from '../../model/node
 import type { RuntimeDriver } from './driver.js'
 
 /**
- * What these drivers declare, as a node's description has it. A declaration is left out if `abilitiesOf` gives the same without
- * it, so the record of a node with the built-in drivers needs no level.
+ * The abilities of each driver, such as `exec` or `mounts`, for the description that a node sends to the leader. A driver is left
+ * out if its abilities equal the defaults for its name, so a node with only the built-in drivers needs no particular feature
+ * level.
  */
 export function declarationsOf(drivers: readonly RuntimeDriver[]): Declarations {
-  // The leader addresses a node, not a driver, so only one store of a peer can respond.
+  // The leader addresses image and volume calls to a node, not a driver, so only the first driver with a `store` can serve them.
   const storing = drivers.find(({ store }) => store !== undefined)
   return Object.fromEntries(
     drivers.flatMap((driver) => {

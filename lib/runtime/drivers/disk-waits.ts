@@ -2,8 +2,8 @@ import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { raceLasting } from '../../base/async/race-lasting.js'
 
 /**
- * Lets a unit report its exit while the node's disk hangs, so that its replacement can start elsewhere. Hung writes can occupy
- * all of libuv's threads, so even a read of /proc may wait for that disk.
+ * Lets a driver stop waiting for file I/O while the node's disk hangs, so that it can report a task's exit and the replacement
+ * can start elsewhere. Hung writes can occupy all of libuv's threads, so even a read of /proc may wait for that disk.
  */
 export class DiskWaits {
   #stall: Deferred<undefined> = deferred()

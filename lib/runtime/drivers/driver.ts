@@ -1,3 +1,7 @@
+/**
+ * The interface between a node's agent and its drivers. The agent decides when tasks start and stop. A driver prepares each task
+ * as a `Unit`: a handle on one container, process, pod or function.
+ */
 import type { Logger } from '../../base/logger.js'
 import type { FilesReport } from '../../model/data/files.js'
 import type { DriverAbility } from '../../model/nodes/driver-abilities.js'
@@ -22,7 +26,10 @@ export interface RuntimeDriver {
   readonly abilities?: readonly DriverAbility[]
   /** The images and volumes of the engine. The leader uses the store of the first driver of a peer that has one. */
   readonly store?: EngineStore
-  /** The driver limits and reports its own slow calls. @internal */
+  /**
+   * The driver applies its own timeouts to slow calls, and reports them.
+   * @internal
+   */
   readonly isSelfSupervised?: true
   /** Called once, before `recover` and `prepare`. */
   attach?(host: DriverHost): void
@@ -45,9 +52,17 @@ export interface RuntimeDriver {
    * log when the cluster no longer lists its task. Without this method, logs do not outlive the agent.
    */
   kept?(): Promise<ReadonlyMap<string, KeptLog>>
-  /** Takes the `minRunning` of all this driver's services by their ids, for a system that evicts tasks by itself. @internal */
+  /**
+   * Receives the `minRunning` of all this driver's services, by service id, for a system such as Kubernetes that evicts tasks by
+   * itself.
+   * @internal
+   */
   setBudgets?(minRunning: ReadonlyMap<string, number>): void
-  /** Takes which containers outlast their tasks. Called before the tasks of the same message are prepared. @internal */
+  /**
+   * Receives the leader's list of the containers to keep after their tasks end. Called before the tasks of the same message are
+   * prepared.
+   * @internal
+   */
   retain?(update: RetentionUpdate, type: 'complete' | 'incremental'): void
   /** The generic resources of the container that this task would start again. @internal */
   retainedIds?(task: Pick<Assigned, 'id' | 'service' | 'isHeld'>): Assigned['genericIds']
@@ -63,13 +78,13 @@ export interface DriverHost {
   readonly dir: string | undefined
   /** The peer's logger. */
   readonly logger: Logger
-  /** Serves the names of services on the bridges of containers. */
+  /** The node's DNS server, which resolves service names for containers. */
   readonly names?: ContainerNames | undefined
   /** Connects containers on routed networks to other nodes. @internal */
   readonly routes?: ContainerRoutes | undefined
   /** The files and layers that the specs of this node's tasks name. */
   readonly blobs?: TaskBlobs | undefined
-  /** Tells the leader what became of a task's sent files. Never rejects. */
+  /** Reports to the leader on the uploaded files that a task mounts, such as whether the task has changed them. Never rejects. */
   readonly reportFiles?: ((task: string, report: FilesReport) => Promise<boolean>) | undefined
   /** Reports that `status` now returns something else. */
   statusChanged(): void
@@ -116,7 +131,10 @@ export interface Assigned {
  * after a failed one, or during one that ignores its signal.
  */
 export interface Unit {
-  /** The unit limits its own `start`, cleans up after failures and reports them. Its `stop` ends a pending start. @internal */
+  /**
+   * The unit applies its own timeout to `start`, cleans up after failures and reports them. Its `stop` ends a pending start.
+   * @internal
+   */
   readonly isSelfSupervised?: true
   /**
    * Resolves when the task runs. An error makes the task `failed`, and so do five minutes without a call of `onDelay`.
@@ -160,7 +178,10 @@ export interface Unit {
    * call begins before the previous one has ended.
    */
   usage?(): Promise<UnitUsage | undefined>
-  /** Takes whether the task runs and passes its checks, and so counts towards `minRunning`. @internal */
+  /**
+   * Tells the unit whether the task is running and healthy, and so counts towards `minRunning`.
+   * @internal
+   */
   setServing?(isServing: boolean): void
   /** While the node's disk is stalled, the unit reports its exit without waiting for its cleanup. @internal */
   setDiskStalled?(isStalled: boolean): void
@@ -170,10 +191,16 @@ export interface Unit {
   readonly imageHealth?: HealthCheck | undefined
 }
 
-/** The caller's ends of a task's first process. @internal */
+/**
+ * The input and output of a task's main process, for an attached caller.
+ * @internal
+ */
 export type UnitStreams = Pick<ExecOptions, 'input' | 'onOutput'>
 
-/** Paths are absolute, and archives are uncompressed tar. An archive that is cut is an error. @internal */
+/**
+ * Access to a running task's files. Paths are absolute, and archives are uncompressed tar. A truncated archive is an error.
+ * @internal
+ */
 export interface UnitFiles {
   stat(path: string, signal: AbortSignal): Promise<PathStat>
   read(path: string, signal: AbortSignal): AsyncIterable<Uint8Array>

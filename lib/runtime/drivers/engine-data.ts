@@ -1,10 +1,16 @@
-/** What the leader may ask of a node to move and copy the data in its engine. */
+/**
+ * The calls with which the leader has nodes move, snapshot and restore volumes. Data is copied in numbered passes, directly
+ * between nodes: the sender creates an offer, which is an address with an access token, and the receiver reads from it.
+ */
 
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import type { Scoped } from '../../model/tenants/scope.js'
 import type { RootLook } from '../files/mirror/commands.js'
 
-/** A volume or a path. In a volume that holds a data copy, `part` numbers the volumes and paths that were copied. */
+/**
+ * A location of data: a volume or a host path. In a volume that holds a snapshot, `part` numbers the volumes and paths that were
+ * copied.
+ */
 export interface DataPlace {
   /** The volume's name in the engine, or an absolute path on the node. */
   readonly source: string
@@ -56,11 +62,11 @@ export interface PassReport {
   readonly changedBytes?: number
   /** What the pass has left out. */
   readonly warning?: string
-  /** `isFinal`: another attempt would meet the same. */
+  /** Why the pass failed. `isFinal` means that a retry would fail in the same way. */
   readonly failure?: { readonly why: string; readonly isFinal: boolean }
 }
 
-/** A file system. Two with the same size count as the same. */
+/** The size and free space of a file system. Two with the same size count as the same. */
 export interface DiskRoom {
   /** The total size of the file system, in bytes. */
   readonly sizeBytes: number
@@ -82,7 +88,7 @@ export interface DataSurvey {
 
 /** The transfer or snapshot that a call belongs to, and the data that it covers. */
 interface Work {
-  /** The id of a transfer or of a data copy. */
+  /** The id of a transfer or of a snapshot. */
   readonly id: string
   /** The volumes and paths on this node. */
   readonly places: readonly DataPlace[]
@@ -90,7 +96,10 @@ interface Work {
 
 /** The engine calls that move, snapshot and restore volumes. Each member is a pair of parameters and result. */
 export interface DataCalls {
-  /** Also sees what the peer's user cannot. An existing volume counts as `data`, unless a `folder` of it is named. */
+  /**
+   * Checks whether each location holds data, even where the peer's user has no access. An existing volume counts as `data`,
+   * unless a `folder` of it is named.
+   */
   lookAtData: [Pick<Work, 'places'>, readonly RootLook[]]
   // Nodes below feature level 6 do not report the paths.
   /** Gets the image of a task that is about to come. With `withVolumes`, the node responds with its VOLUME paths. */
@@ -104,13 +113,13 @@ export interface DataCalls {
    */
   surveyData: [Pick<Work, 'places'>, DataSurvey]
   /**
-   * Reads all of a copy, and answers why it does not match its checksum, or null.
+   * Verifies a whole snapshot against its checksum. The result describes the mismatch, or is null.
    * @since 0.6.0
    */
   checkCopy: [Pick<Work, 'places'>, string | null]
   /** Lets the holder of the offer read this pass. */
   offerPass: [Work & { readonly pass: number; readonly stillness: Stillness }, DataOffer]
-  /** Begins the pass when the earlier ones have ended, if the leader then confirms it. `seals` adds a checksum to a copy. */
+  /** Begins the pass when the earlier ones have ended, if the leader then confirms it. `seals` adds a checksum to a snapshot. */
   startPass: [
     Work & { readonly pass: number; readonly from: DataOffer; readonly bytesMax?: number | undefined; readonly seals?: boolean },
     null,
@@ -122,11 +131,11 @@ export interface DataCalls {
    * @since 0.7.0
    */
   readPause: [{ readonly id: string }, number]
-  /** Reading the offer gives the inventory, and writing it takes the changes. */
+  /** Creates an offer for uploading data. Reading it lists the files that are there, and writing to it applies the changes. */
   offerUpload: [Work & { readonly bytesMax?: number | undefined }, DataOffer]
   /** Ends the passes and offers of this id. */
   endData: [{ readonly id: string }, null]
-  /** Deletes a data copy, if the leader confirms it. With `onlyOwn`, a volume must have been created under this id. */
+  /** Deletes a snapshot, if the leader confirms it. With `onlyOwn`, a volume must have been created under this id. */
   discardData: [Work & { readonly onlyOwn: boolean }, null]
 }
 
@@ -141,6 +150,9 @@ export interface DataHost {
   read(offer: DataOffer, params: unknown, signal: AbortSignal): AsyncIterable<Uint8Array>
   /** Streams data to a node's offer, and resolves with the result of the offer's `write`. */
   write(offer: DataOffer, params: unknown, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<unknown>
-  /** Asks whether this pass, or without one the deletion, is still wanted. An order may come from a deposed leader. */
+  /**
+   * Asks the leader whether this pass, or without `pass` the deletion, is still wanted. The request may have come from a former
+   * leader.
+   */
   confirm(id: string, pass: number | undefined, signal: AbortSignal): Promise<boolean>
 }

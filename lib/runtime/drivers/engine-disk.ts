@@ -1,4 +1,4 @@
-/** What the leader may ask of a node about the space that data takes, and about the copies that it keeps. */
+/** The calls with which the leader gets the disk usage of a node's volumes, and labels the volume snapshots on that node. */
 
 /** The measured size of one volume or path, and the services that write to it. */
 export interface MeasuredData {
@@ -6,7 +6,7 @@ export interface MeasuredData {
   readonly source: string
   /** Absent while the size is unknown. */
   readonly sizeBytes?: number
-  /** The ids of the services that have a container that may write the data. Those of `default` may be left out. */
+  /** The ids of the services that have a container that may write the data. Services of the `default` namespace may be left out. */
   readonly writers: readonly string[]
   /** The ids of their tasks that had no part in the last change of the size. */
   readonly idleTasks?: readonly string[]
@@ -31,6 +31,6 @@ export interface DiskCalls {
     { readonly sources: readonly string[]; readonly clusters: readonly string[]; readonly isAwaited: boolean },
     DiskReport,
   ]
-  /** Stores the description of a complete copy, so that `listVolumes` shows it. */
+  /** Stores the description of a complete snapshot, so that `listVolumes` shows it. */
   noteCopy: [{ readonly id: string; readonly note: string }, null]
 }

@@ -1,4 +1,7 @@
-/** What the leader may ask of a node about the volumes of its slots. From level 8. */
+/**
+ * The calls with which the leader manages a node's slot volumes, from feature level 8. A slot volume holds an image's VOLUME, or
+ * an anonymous volume, for one replica such as `web.2`. A retired one is no longer given to tasks, but is not yet deleted.
+ */
 
 /** A volume that holds an image's own VOLUME, or an anonymous volume, for one slot. */
 export interface FoundVolume {
@@ -16,7 +19,7 @@ export interface FoundVolume {
   readonly isOurs: boolean
   /** When the engine created the volume, in milliseconds since 1970. */
   readonly createdAtMs: number
-  /** The `skein.task.id` of each container that mounts it, running or not. Empty text stands for another tool's container. */
+  /** The `skein.task.id` of each container that mounts it, running or not. An empty string stands for another tool's container. */
   readonly users: readonly string[]
 }
 
@@ -24,7 +27,7 @@ export interface FoundVolume {
 export interface VolumeLook {
   /** Whether the volume is missing, is empty, or holds data. */
   readonly state: 'missing' | 'empty' | 'data'
-  /** The directory with a database's marker file, relative to the volume. Empty text is its top. */
+  /** The directory with a database's marker file, relative to the volume. An empty string means the volume's root. */
   readonly database?: string
   /** The size of the data in bytes. Absent unless it was measured. */
   readonly sizeBytes?: number

@@ -1,4 +1,7 @@
-/** What the leader may ask of the images and volumes in a node's container engine. */
+/**
+ * The calls that the leader makes to a node about the images, builds and volumes in its container engine, and `EngineStore`, with
+ * which a driver serves them.
+ */
 
 import type { Credentials } from '../../model/data/image.js'
 import type { BuildOutput, BuildSettings, SavedBuild } from '../../model/data/image-build.js'
@@ -11,7 +14,7 @@ import type { DiskCalls } from './engine-disk.js'
 import type { SlotCalls } from './engine-slots.js'
 import type { TaskBlobs } from './task-blobs.js'
 
-/** What a registry said about a tag or a login. */
+/** The result of looking up a tag, or checking credentials, at a registry. */
 export type RegistryAnswer =
   | { readonly type: 'found'; readonly digest: string }
   | { readonly type: 'missing' | 'denied' | 'unreachable'; readonly why: string }
@@ -41,7 +44,7 @@ export interface EngineVolume {
 export interface DataInspection {
   /** `unknown`: network storage, or a path that the peer cannot inspect. */
   readonly state: 'present' | 'missing' | 'unknown'
-  /** Words of the form `KIND:VALUE`. A later volume of the same name differs in one of them. */
+  /** A fingerprint of space-separated `KIND:VALUE` parts. A later volume of the same name differs in one of them. */
   readonly mark: string
   /** Known for directories only. */
   readonly isEmpty: boolean
@@ -99,7 +102,10 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
   askRegistry: [{ readonly image: string; readonly credentials?: Credentials; readonly isHelped?: boolean }, RegistryAnswer]
   /** Whether the engine's operator allows this registry without verified TLS. */
   isInsecure: [{ readonly registry: string }, boolean]
-  /** Removes the images that this cluster or those of its backups brought, except those with the listed references or ids, and the tags of namespaces that are not listed. */
+  /**
+   * Removes the images that this cluster, or one that it was restored from, added to the engine, except the references and ids in
+   * `keep`. Also removes the tags of namespaces that are not listed.
+   */
   pruneImages: [
     { readonly keep: readonly string[]; readonly namespaces?: readonly string[]; readonly restoredFrom?: readonly string[] },
     { readonly isDone: boolean },
@@ -126,11 +132,14 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
   feedBuild: [{ readonly build: string; readonly offset: number; readonly data: Uint8Array }, boolean]
   /** Reads a build's output from the position `from`. Waits a few seconds if there is no new output. */
   readBuild: [{ readonly build: string; readonly from: number }, BuildOutput]
-  /** Reads from a blob of `saved`. */
+  /** Reads part of a blob of the built image, which the build's output lists in `saved`. */
   readBuilt: [{ readonly build: string; readonly digest: string; readonly offset: number; readonly length: number }, Uint8Array]
   /** Forgets a build, and cancels it if it still runs. */
   endBuild: [{ readonly build: string }, null]
-  /** The ids under which the host's processes know their machine, and the networks of other tools that containers can join. */
+  /**
+   * Returns the machine ids by which a client can tell that it runs on this host, and the networks of other tools that containers
+   * can join.
+   */
   surveyHost: [Record<never, never>, { readonly machines: readonly string[]; readonly networks: readonly string[] }]
   /** Describes the host for routed networks. Only the Docker driver answers it. */
   surveyNetworks: [
@@ -168,7 +177,7 @@ type Answering<Methods extends EngineMethod> = {
 export interface EngineStore {
   /** Without the calls about data, the node's volumes cannot be moved or copied. */
   readonly data?: () => Promise<Answering<Exclude<keyof DataCalls, 'readPause'>> & Partial<Answering<'readPause'>>>
-  /** Without these calls, the node's volumes have no sizes, and a restored cluster does not find its copies. */
+  /** Without these calls, the node's volumes have no sizes, and a restored cluster does not find its snapshots. */
   readonly disk?: () => Answering<keyof DiskCalls>
   /** Without these calls, the node chooses its slots' volumes itself, and they are deleted instead of retired. */
   readonly slots?: () => Answering<keyof SlotCalls>
@@ -188,7 +197,7 @@ export interface EngineStore {
 export interface EngineStoreHost {
   /** Carries the data of volumes between nodes. */
   readonly data?: DataHost
-  /** The cluster's id. It marks the images and volumes that the cluster brings. */
+  /** The cluster's id, with which the images and volumes that the cluster adds are marked. */
   readonly cluster: string
   /** The node's present name. */
   nodeName?(): string

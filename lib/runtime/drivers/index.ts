@@ -1,5 +1,6 @@
 /**
- * drivers: what runs a task. A driver only runs; the agent decides.
+ * Drivers run a node's tasks: as Docker containers, as child processes, or as functions inside the peer. All implement
+ * `RuntimeDriver`. The node's agent decides when a task starts and stops, and a driver only carries that out.
  *
  * May import: base, storage, wire, model, files. Must never know: the cluster, sessions, why a task exists.
  * @module

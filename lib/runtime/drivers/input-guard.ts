@@ -1,7 +1,7 @@
 /**
- * A peer that crashes closes its connections, and a command would take that for the end of its input. So a small shell holds the
- * connection open too, and kills the command before it lets go. A regular end still arrives, because shutdown(2) acts on the
- * connection, whoever else holds it.
+ * Kills a command with piped input if the peer crashes. A crash closes the peer's connections, which the command would mistake
+ * for the end of its input. So a small shell holds the connection open too, and kills the command before closing it. A regular
+ * end-of-file still arrives, because shutdown(2) acts on the connection, whoever else holds it.
  */
 import { spawn } from 'node:child_process'
 import type { Socket } from 'node:net'

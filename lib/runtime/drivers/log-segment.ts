@@ -1,3 +1,6 @@
+/**
+ * Storage for one segment of a task's rotated log, in memory or in a file. A segment holds records that each end with a newline.
+ */
 import { type FileHandle, open, rm } from 'node:fs/promises'
 
 /** One piece of a log: bytes are appended at its end and read from any offset; whole records only. */

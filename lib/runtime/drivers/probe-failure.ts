@@ -1,4 +1,7 @@
-/** Decides whom a command in a container blames when it ends without an exit code. Pure. */
+/**
+ * Decides whether a health check command (a probe) that produced no exit code is the fault of the task or of the container
+ * runtime. Pure.
+ */
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { ExecOptions } from '../../model/tasks/task-io.js'
 
@@ -6,7 +9,10 @@ import type { ExecOptions } from '../../model/tasks/task-io.js'
 const unstartable =
   /OCI runtime|unable to start container process|executable file .*not found|exec format error|unable to find (?:user|group)|is paused/
 
-/** The error for a failed command. Any failure that is not known to be the task's own leaves a probe without a result. */
+/**
+ * Returns the error to throw for a failed exec. For a probe, any failure that is not known to be the task's own becomes
+ * ERR_SKEIN_UNREACHABLE, so that it does not count as a failed check.
+ */
 export function classifyExecError(cause: unknown, address: string, { isProbe, signal, onDelay }: ExecOptions): unknown {
   if (!isProbe || signal.aborted) return cause
   if (!unstartable.test(messageOf(cause)))

@@ -1,6 +1,7 @@
 /**
- * Keeps the end of a command's output from a slow reader. Two seconds after an exit, the engine and the process driver close the
- * command's pipes, with whatever is still in them. So the rest is read into memory as soon as the command may have exited.
+ * Prevents a slow reader from losing the end of a command's output. Two seconds after an exit, the Docker engine and the process
+ * driver close the command's pipes, discarding whatever is still in them. So the rest is read into memory as soon as the command
+ * may have exited.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { deferred } from '../../base/async/deferred.js'

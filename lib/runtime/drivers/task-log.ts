@@ -187,7 +187,7 @@ export class TaskLog {
   }
 }
 
-/** Whether a line comes from a log's reader, and not from the task. */
+/** Whether a line is skein's notice about dropped or missing lines, rather than output of the task. */
 export function isNotice({ text }: UnitLogLine): boolean {
   return text === droppedText || text === missingText
 }

@@ -1,4 +1,7 @@
-/** Lists what is sent of a file or a directory. A folder over the limit is refused before any content is read. */
+/**
+ * Lists the entries of a file or directory that a deploy uploads, on the client. It applies `.skeinignore`, and rejects a folder
+ * over the size limit before any content is read. Entry paths begin with `rootName`, the archive's single top entry.
+ */
 
 import { createReadStream, type Stats } from 'node:fs'
 import { lstat, readdir, readFile, realpath, stat } from 'node:fs/promises'
@@ -23,7 +26,10 @@ export interface Folder {
 export interface FolderOptions {
   /** What errors call the folder. */
   readonly name: string
-  /** A mount keeps its owners. Code belongs to the peer's user. */
+  /**
+   * The purpose of the files, which selects their limits. Files for a mount keep their owners, while code will belong to the
+   * peer's user.
+   */
   readonly use: keyof typeof filesLimits
   /** Absolute paths that are not sent. */
   readonly withheld?: readonly string[]
@@ -83,7 +89,10 @@ export async function folderOnDisk(
   return { name, entries: isWindows ? await withModesByContent(list.end(), onDisk) : list.end(), read }
 }
 
-/** Each file as it was named, and as the disk lists it. The two differ after a link, a short name of Windows, or another case. */
+/**
+ * The paths of `files` relative to the folder, both as given and as the disk lists them. The two differ after a link, a Windows
+ * short name, or another letter case.
+ */
 async function namesInside(folder: string, realFolder: string, files: readonly string[]): Promise<readonly string[]> {
   const real = await Promise.all(files.map((file) => realpath(file).catch(() => []))) // a pipe has no real path
   return [...files.map((file) => relative(folder, file)), ...real.flat().map((file) => relative(realFolder, file))]

@@ -1,18 +1,22 @@
-/** Puts the entries of an archive where the tasks of a volume see them. */
+/**
+ * Adjusts the paths of an imported archive to the layout of the destination volume, whose root is `0` in entry paths. Tasks see
+ * all of an ordinary volume. In a volume of sent files, those that a deploy uploads, they see only one folder, next to which
+ * skein keeps two state files.
+ */
 import { displayPath, type Entry, type ImportDestination, isAtOrBelow, PermanentMirrorError } from './mirror/changes.js'
 import { rootName, stateFile } from './sent-archive.js'
 
 const content = `0/${rootName}`
 const stateFiles = [0, 1].map((serial) => `0/${stateFile(serial)}`)
 
-/** The path in a mirror of what the tasks see. */
+/** The entry path of the directory that tasks mount. */
 export function seenPathOf({ isSent }: ImportDestination): string {
   return isSent ? content : '0'
 }
 
 /**
- * A volume of sent files holds its state beside the folder that tasks mount, and so does its export. Any other archive holds the
- * folder itself. Either kind of archive goes into either kind of volume.
+ * Rewrites the entries' paths for the destination. An export of sent files includes the state files and the folder, while any
+ * other archive holds only the folder's contents. Either kind of archive can go into either kind of volume.
  * @throws {PermanentMirrorError}
  */
 export async function* laidOut<Item extends { readonly entry: Entry }>(
@@ -46,7 +50,7 @@ function moved<Item extends { readonly entry: Entry }>(item: Item, from: string,
       `the archive is an export of uploaded files, and ${displayPath(path)} lies outside its ${rootName}; move it there`,
     )
   }
-  // An engine follows a link there on the host.
+  // The top entry must not be a link, because the engine would follow it on the host.
   if (path === from && type !== 'directory' && type !== 'file')
     throw new PermanentMirrorError(`${displayPath(path)} leads outside its directory`)
   const move = (each: string): string => to + each.slice(from.length)

@@ -1,5 +1,6 @@
 /**
- * files: tar archives, and the folders that travel in them with a deploy. Callers load this module on first use.
+ * Reads and writes tar archives, and packs and unpacks the folders that a deploy uploads in them. It also has the code that
+ * copies the files of volumes. Callers load this module on first use.
  *
  * May import: base, model. Must never know: the tables, engines, how an archive gets from one host to another.
  * @module

@@ -1,6 +1,6 @@
 /**
- * Brings a new version into a copy that tasks may write. What a task has changed, added or deleted is data, and stays as it is.
- * Everything else follows the new version. Pure.
+ * Plans a three-way merge of newly deployed (sent) files into a node's writable copy of them. Whatever a task has changed, added
+ * or deleted counts as data, and is kept as it is. Everything else follows the new version. Pure.
  */
 import { databaseFile, databaseMark } from './mirror/databases.js'
 import { parentOf, rootName } from './sent-archive.js'
@@ -19,12 +19,13 @@ export type FileListing = ReadonlyMap<string, FileState>
 export interface MergeInput {
   /** What skein has last put at each path. */
   readonly base: FileListing
+  /** The new version. */
   readonly next: FileListing
   /** What the copy holds. */
   readonly now: FileListing
   /** False if the copy was too large to list. It may then hold more than `now`, so no directory is removed. */
   readonly isComplete: boolean
-  /** An interrupted merge was writing these paths, so their content is no task's. */
+  /** The paths that an interrupted merge was writing. A difference there is not a task's change. */
   readonly pending: ReadonlySet<string>
 }
 
@@ -57,8 +58,9 @@ export function planMerge(input: MergeInput): MergePlan {
 }
 
 /**
- * The sent files that the new version lacks, in directories to which tasks have added and which would lose most of their sent files.
- * Such a version comes from a checkout without the uploads. A renamed file is not lost.
+ * Finds the deployed files to keep although the new version lacks them: those in directories to which tasks have added files, and
+ * which would lose most of their deployed ones. Such a version probably comes from a checkout that lacks the app's uploads. A
+ * renamed file does not count as lost.
  */
 function sparedFiles({ base, next, now, isComplete, pending }: MergeInput): ReadonlySet<string> {
   const arriving = new Set([...next].flatMap(([path, { content }]) => (base.has(path) ? [] : content)))
@@ -117,14 +119,17 @@ export function isSame(a: FileState | undefined, b: FileState | undefined): bool
 
 const access = ['mode', 'uid', 'gid'] as const
 
-/** The entrypoints of many images give the files to their own user. A new version keeps that. */
+/** Keeps a mode or owner that a task has changed, because the entrypoints of many images chown the files to their own user. */
 function withTasksAccess(wanted: FileState, was: FileState | undefined, found: FileState | undefined): FileState {
   if (was === undefined || found?.type !== wanted.type) return wanted
   const pick = (key: (typeof access)[number]): number => (found[key] === was[key] ? wanted : found)[key]
   return { ...wanted, mode: pick('mode'), uid: pick('uid'), gid: pick('gid') }
 }
 
-/** The files of a database fit only each other. Once a task has changed one of them, all of them stay. */
+/**
+ * Returns a lookup from a path to the database in use that it belongs to. A database's files are only consistent with each other,
+ * so once a task has changed one of them, all are kept.
+ */
 function databaseFinder(
   { base, next, isComplete }: MergeInput,
   changed: readonly string[],

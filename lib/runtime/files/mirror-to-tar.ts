@@ -1,4 +1,7 @@
-/** Writes the changes of a first pass as a tar archive. Sparse files use GNU's format 1.0, which GNU tar and bsdtar read. */
+/**
+ * Produces the tar archive of a volume export. The input is the stream of entries and data blocks (`MirrorChange`) that would
+ * copy the volume to an empty receiver. Sparse files use GNU's format 1.0, which GNU tar and bsdtar read.
+ */
 
 import { createHash } from 'node:crypto'
 import { type Entry, type FileExtent, type MirrorChange, zeroBlock } from './mirror/changes.js'

@@ -1,4 +1,7 @@
-/** Packs a folder. The same names, modes, owners and contents always give the same bytes. */
+/**
+ * Packs a listed folder into the tar archive that a deploy uploads. The same names, modes, owners and contents always give the
+ * same bytes, and so the same digest.
+ */
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../base/errors.js'
 import { atOnce, type Folder } from './folder.js'

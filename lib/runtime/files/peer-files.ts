@@ -1,4 +1,7 @@
-/** A peer's directory holds the cluster's keys, and often lies in a project. No upload and no image may take its files along. Pure. */
+/**
+ * Keeps a peer's data files out of uploads and image builds. A data directory holds the cluster's keys, and is often inside a
+ * project. Pure.
+ */
 
 const peerNames = /^(?:(?:identity|keys|control)\.json.*|members.*|db|raft|tasks|blobs|proxy)$/
 

@@ -1,4 +1,7 @@
-/** What an archive of sent files may hold. The sender checks its folder, and every node checks the archive again. */
+/**
+ * Validates an archive of sent files: the local files that a deploy uploads. It must stay within the size limits, and no path or
+ * symbolic link may lead outside it. The client checks its folder, and every node checks the archive again.
+ */
 import { SkeinError } from '../../base/errors.js'
 import { formatMemory } from '../../base/text/size-text.js'
 import type { FilesLimit } from '../../model/data/files.js'
@@ -7,7 +10,7 @@ import { type ReadEntry, readTar } from './tar-reader.js'
 /** The first entry, which is the file or directory that was sent. All other entries lie below it. */
 export const rootName = 'skein-content'
 
-/** Beside that entry, a volume records what was sent. The writes alternate between two files. */
+/** The file next to `rootName` in which a volume records what was uploaded. Writes alternate between two such files. */
 export function stateFile(serial: number): string {
   return `sent-${serial % 2}.json`
 }

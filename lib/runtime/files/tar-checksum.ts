@@ -1,6 +1,6 @@
 /**
- * The checksum of an export. It follows the archive's end, where other readers of tar do not look. A comment in the first header
- * announces it, so that an archive which has lost its last blocks is noticed too.
+ * The SHA-256 checksum of a volume export. It is an extra block after the end of the tar archive, which other tar readers ignore.
+ * A comment in the first header announces it, so that a truncated archive is noticed too.
  */
 import { createHash, type Hash } from 'node:crypto'
 import { blockBytes } from './tar.js'

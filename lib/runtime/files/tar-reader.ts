@@ -86,7 +86,10 @@ function entryOf(block: Buffer, flag: string, extended: ReadonlyMap<string, stri
   }
 }
 
-/** The file's size, then the position and the size of each extent. Further blocks follow the header while their flag is set. */
+/**
+ * Reads a sparse map in GNU's old format. Returns the file's size, then the position and size of each extent. Further blocks
+ * follow the header while their continuation flag is set.
+ */
 async function oldMapOf(header: Buffer, source: Source): Promise<readonly number[]> {
   const map = [numberIn(header.subarray(483, 495))]
   for (
@@ -100,7 +103,10 @@ async function oldMapOf(header: Buffer, source: Source): Promise<readonly number
   throw damagedArchiveError('a sparse file has too many extents')
 }
 
-/** The content begins with decimal lines: the number of extents, then their positions and sizes. */
+/**
+ * Reads a sparse map in GNU's format 1.0. The content begins with decimal lines: the number of extents, then their positions and
+ * sizes.
+ */
 async function newMapOf(extended: ReadonlyMap<string, string>, source: Source): Promise<readonly number[]> {
   const numbers: number[] = []
   for (let rest = ''; numbers.length <= 2 * (numbers[0] ?? 0); ) {
@@ -194,7 +200,10 @@ class Source {
     return Buffer.concat(parts)
   }
 
-  /** Zeros in the place of a header look like the archive's end. */
+  /**
+   * Reads to the end, and throws unless only zeros remain. A header that was overwritten with zeros would otherwise look like the
+   * archive's end.
+   */
   async drain(): Promise<void> {
     for (let rest: Uint8Array | undefined = this.#buffered; rest !== undefined; rest = (await this.#chunks.next()).value)
       if (rest.some(Boolean)) throw damagedArchiveError(`it goes on after an empty block at byte ${this.position - blockBytes}`)

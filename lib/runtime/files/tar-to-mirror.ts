@@ -1,4 +1,8 @@
-/** Reads a tar archive as one pass of a mirror, and refuses what leads outside the archive's directory. */
+/**
+ * Converts a tar archive for a volume import into the changes (`MirrorChange`) that make the volume equal to it. `remote` knows
+ * the volume's current files, so only differences are sent. In entry paths, the volume's root is `0`. Entries that lead outside
+ * the volume are rejected.
+ */
 import { laidOut, seenPathOf } from './import-layout.js'
 import { attributesWarning, namedMax } from './mirror/attributes.js'
 import {
@@ -68,7 +72,8 @@ export async function* changesOfTar(
     for await (const [at, bytes] of blocksOf(read, entry.sizeBytes)) yield* remote.block(at, bytes)
     totalBytes += read.sizeBytes
   }
-  // A rebuild also imports the exports of empty volumes.
+  // An archive without files is accepted for an empty destination, because disaster recovery also imports the exports of empty
+  // volumes.
   const wouldEmpty = !hasFiles && (destination.top?.holds ?? 'nothing') !== 'nothing'
   if ((directories.size === 0 && !hasFiles) || wouldEmpty) throw new PermanentMirrorError('the archive is empty')
   const [outside] = allowsOutsideLinks ? [] : [...links].filter(([path]) => leadsOutside(path, links, seenPath))

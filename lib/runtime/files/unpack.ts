@@ -1,4 +1,7 @@
-/** Unpacks the code of a process into a directory of this peer, and finds what the process has written there since. */
+/**
+ * Unpacks the uploaded code of a process task (`task.files`) on its node, and finds the files that the process has written there
+ * since.
+ */
 import { chmod, lstat, mkdir, open, readdir, rm, rmdir, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { filesLimits } from '../../model/data/files.js'
@@ -33,7 +36,7 @@ export async function unpackFolder(chunks: AsyncIterable<Uint8Array>, dir: strin
   } finally {
     await Promise.allSettled(writes)
   }
-  // No link exists while files are written, so nothing is written through one, whatever names the file system takes for equal.
+  // Links are created last, so that no file is written through one, even on a file system that treats different names as equal.
   for (const { link, file } of links) await symlink(link, file)
 }
 

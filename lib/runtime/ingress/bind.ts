@@ -1,4 +1,4 @@
-/** Opens ports, and explains why a port cannot be opened. */
+/** Binds the TCP and UDP ports that a node publishes, and explains why a port cannot be bound. */
 import { createSocket, type Socket as UdpSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer, isIPv4, type Server } from 'node:net'

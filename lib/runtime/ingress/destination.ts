@@ -1,4 +1,7 @@
-/** Where a connection shall go. Apps and proxies both name destinations. */
+/**
+ * Describes the service and port that a connection should reach. Both the node's proxy and apps that embed a peer use these
+ * types.
+ */
 import type { Duplex } from 'node:stream'
 import type { CatalogService, ServiceVariable } from '../../model/traffic/catalog.js'
 import { type BalancerRequest, findPort, type PortRef } from '../discovery/index.js'
@@ -15,7 +18,7 @@ export interface ServiceDestination extends BalancerRequest {
   chosenPort?(): PortRef
   /** Default 'tcp'. */
   readonly carries?: TrafficKind
-  /** The dialling node becomes `near`. */
+  /** Prefer tasks on the dialling node, by setting it as the balancer's `near`. */
   readonly prefersLocal?: boolean
   /** Connect to this task only, by id. */
   readonly task?: string | undefined

@@ -1,4 +1,7 @@
-/** Connects to the proxies that earlier peers of a directory have left running. */
+/**
+ * Reconnects to the proxy processes that earlier peers with the same data directory have left running. A proxy can outlive its
+ * peer so that traffic keeps flowing, and listens on a Unix socket named after its pid.
+ */
 import { once } from 'node:events'
 import { readFileSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,7 +16,10 @@ export interface FoundProxy extends StartedProxy {
   readonly greeting: ProxyGreeting
 }
 
-/** As long as the watchdog waits. A proxy that is silent for longer is frozen, and would keep its ports for ever. */
+/**
+ * The same timeout as the peer's proxy watchdog. A proxy that is unresponsive for longer is frozen, and would keep its ports for
+ * ever.
+ */
 const responseTimeoutMs = 15_000
 
 /** The newest comes first. Removes the sockets of dead proxies, and kills frozen ones. @param local Serves a proxy's calls. */
@@ -22,7 +28,7 @@ export async function findProxies(dir: SocketDir, local: (pid: number) => object
   return found.flatMap((each) => each ?? []).sort((a, b) => Number(b.greeting.startedAt - a.greeting.startedAt))
 }
 
-/** For a directory whose peer has stopped. `end` lets the connections finish as a peer's stop does. */
+/** Finds the running proxies of a stopped peer. `end` stops them gracefully, and `leave` disconnects and leaves them running. */
 export async function persistentProxiesOf(
   peerDir: string,
 ): Promise<{ readonly count: number; end(): Promise<void>; leave(): void }> {
@@ -61,7 +67,9 @@ async function reach(path: string, pid: number, local: object): Promise<FoundPro
   return greeting && { greeting, pid, call, ended, kill, leave: () => port.disconnect() }
 }
 
-/** The number may mean another process, if the proxy has ended or runs in another process namespace. */
+/**
+ * Checks the command line first: the pid may belong to another process if the proxy has exited, or runs in another PID namespace.
+ */
 function killProxy(pid: number): boolean {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('skein-proxy.js\0') && process.kill(pid, 'SIGKILL')

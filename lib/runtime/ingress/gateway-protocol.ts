@@ -19,7 +19,7 @@ export interface GatewayRequest {
 export type GatewayReply = { readonly task: string } | { readonly why: string }
 
 const lineBytesMax = 4_096
-/** Well above the time for which the proxy waits for the end of a hold, and then for a task. */
+/** Well above the time for which the proxy may hold a connection back, and then wait for a task. */
 const lineMs = holdMsMax + 20_000
 
 export function lineOf(message: GatewayRequest | GatewayReply): string {

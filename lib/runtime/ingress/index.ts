@@ -1,12 +1,15 @@
 /**
- * ingress: carries connections from any node to the tasks of a service.
+ * Ingress forwards connections from any node to the tasks of a service, like Swarm's routing mesh. Each node's proxy is a
+ * separate process, which can outlive its peer.
  *
- * - `peer/` runs in the peer. It holds the catalog, reserves ports for tasks, and starts and watches the proxy.
- * - `proxy/` runs in the proxy's process. It listens, chooses a task, and passes the bytes, also through tunnels.
- * - `app/` runs for the app that embeds the peer: the clients of `peer.endpoints`, which connect to tasks or to the proxy.
+ * - `peer/` runs in the peer. It holds the catalog (the leader's list of services and tasks), reserves ports for tasks, and
+ * supervises the proxy.
+ * - `proxy/` runs in the proxy. It accepts connections, chooses a task, and relays the bytes, through a tunnel if the task is on
+ * another node.
+ * - `app/` runs in an app that embeds the peer: the clients of `peer.endpoints`.
  *
- * The files beside this one lie between these sides. `start-proxy` starts the program `skein-proxy`, which must lie next to it.
- * `find-proxies` reaches the proxies that have outlived an earlier peer.
+ * The files in this folder connect these sides. `start-proxy` starts the program `skein-proxy`, which must be next to it.
+ * `find-proxies` reconnects to the proxies of an earlier peer.
  *
  * May import: base, model, wire, discovery, contract, drivers, agent, overlay/transport. Must never know: the store, Raft, who leads.
  * @module

@@ -1,4 +1,7 @@
-/** What a proxy needs to know about the other nodes. Pure. */
+/**
+ * Derives from the cluster's membership what this node's proxy needs to know about the other nodes: which are alive, and which
+ * side must open the connection between them. Pure.
+ */
 import { type HostPort, parseHostPort } from '../../base/host-port.js'
 
 export interface NodeMember {
@@ -9,10 +12,11 @@ export interface NodeMember {
 }
 
 export interface OtherNodes {
-  /** The address of ports that name none. Undefined means all addresses. */
+  /** The address to bind for published ports that specify none. Undefined means all addresses. */
   readonly publishAddress: string | undefined
+  /** The ids of the nodes that the failure detector does not consider alive. */
   readonly silentNodes: ReadonlySet<string>
-  /** The addresses of the nodes that cannot dial this node. */
+  /** The nodes that this node must connect to, because they cannot connect to it. Maps each id to its address. */
   readonly mustDial: ReadonlyMap<string, string>
   /** The addresses of the nodes that are alive and can be dialled. */
   readonly addresses: ReadonlyMap<string, string>
@@ -20,7 +24,7 @@ export interface OtherNodes {
   readonly peers: readonly HostPort[]
 }
 
-/** Set on a node whose address does not respond. The nodes in `except` cannot be dialled either. */
+/** Set if other nodes cannot connect to this node's address. The nodes in `except` accept no connections either. */
 export interface Undiallable {
   readonly except: ReadonlySet<string>
 }

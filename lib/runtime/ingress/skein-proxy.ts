@@ -1,4 +1,7 @@
-/** The program of the proxy process. Its peer starts it, and `Lifetime` decides when it ends. */
+/**
+ * The entry point of a node's proxy process, which forwards client connections to tasks. The peer spawns it with an IPC channel
+ * and the node's identity as JSON. `ProxyLifetime` decides when it exits.
+ */
 import type { IpcPort } from './channel.js'
 import { ProxyLifetime } from './proxy/lifetime.js'
 

@@ -1,4 +1,7 @@
-/** The directory in which kept proxies wait for the next peer. Its mode decides who may control them. Linux only. */
+/**
+ * The `proxy` directory inside a peer's data directory. A proxy process that outlives its peer listens there on `PID.sock`, so
+ * that the next peer can reconnect to it. The directory's mode decides who may control the proxies. Linux only.
+ */
 import { once } from 'node:events'
 import { chmodSync, closeSync, existsSync, mkdirSync, openSync, readdirSync, rmSync } from 'node:fs'
 import { createServer, type Server, Socket } from 'node:net'
@@ -19,7 +22,7 @@ export class SocketDir {
     return new SocketDir(path)
   }
 
-  /** A full disk still takes a socket, but no directory. */
+  /** Creates the directory in advance, because on a full disk a socket can still be created, but a directory cannot. */
   static prepare(peerDir: string): void {
     try {
       SocketDir.make(peerDir).close()

@@ -1,4 +1,7 @@
-/** The channel between a proxy and a peer that did not start it. Each message is four bytes of length and a V8 value. */
+/**
+ * An IPC channel over a Unix socket, between a running proxy process and a restarted peer that is not its parent. Each message is
+ * four bytes of length and a V8-serialised value, and may carry a socket handle.
+ */
 import { EventEmitter } from 'node:events'
 import { Socket } from 'node:net'
 import { deserialize, serialize } from 'node:v8'

@@ -18,7 +18,7 @@ export interface StartedProxy {
   readonly ended: Promise<string>
   /** Closes all its sockets at once. */
   kill(): void
-  /** Lets a kept proxy go on without this peer. */
+  /** Disconnects, so that a persistent proxy keeps running without this peer. */
   leave(): void
 }
 
@@ -27,10 +27,12 @@ const allocatorSettings = { MALLOC_TRIM_THRESHOLD_: String(64 * 1024 * 1024) }
 /** Chosen at the first start, because the choice runs a process. */
 let heapFlags: readonly string[] | undefined
 
+/** With `isKept`, the process is detached so that it can outlive the peer. */
 export function startProxy(identity: ProxyIdentity, peer: PeerCalls, { isKept = false } = {}): StartedProxy {
   const program = findProgram()
   if (program === undefined) return startInProcess(identity, peer)
-  // The app's preloads and inspector port are not for the proxy. Extra authorities would cost it 50 ms, so forward auth reads them.
+  // The app's preloads and inspector port are not for the proxy. Loading extra CA certificates would cost it 50 ms, so their path
+  // is passed in another variable, which forward auth reads when needed.
   const { NODE_OPTIONS: _, NODE_EXTRA_CA_CERTS: authorities, ...env } = process.env
   heapFlags ??= heapFlagsFor(process.execPath, hostShare().memoryBytes)
   const child = spawn(process.execPath, [...heapFlags, program, JSON.stringify(identity)], {

@@ -1,4 +1,8 @@
-/** Tickets let the proxies of two nodes connect directly, with the authentication of their peers' link. */
+/**
+ * One-time tickets that authenticate a tunnel, the direct connection between two nodes' proxies. A peer fetches a ticket from the
+ * other peer over their authenticated link. Its proxy then connects to that peer's port and sends the ticket's id, upon which
+ * that peer hands the socket to its own proxy.
+ */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.js'

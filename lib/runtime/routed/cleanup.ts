@@ -1,4 +1,7 @@
-/** Removes a node's WireGuard device, routes and rules. It is a shell script, because it must also run after the peer has ended. */
+/**
+ * Removes the WireGuard device, routes and iptables rules that a node has for routed networks, on which containers reach each
+ * other directly across nodes. It is a shell script, because it must also run after the peer has exited.
+ */
 
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -21,7 +24,10 @@ for hook in FORWARD DOCKER-USER; do iptables -w -D $hook -j "$chain"; done
 for each in raw filter; do iptables -w -t $each -F "$chain"; iptables -w -t $each -X "$chain"; done
 exit 0`
 
-/** Its input closes when the peer ends. The next peer takes the device over by changing its alias. */
+/**
+ * Waits until stdin closes, as it does when the peer exits, and then until no container is on a routed bridge. Exits early if the
+ * next peer has taken over the device by changing its alias.
+ */
 const waiting = `
 read _
 while links=$(ip -o link); do

@@ -1,3 +1,7 @@
+/**
+ * Routed networks give containers addresses that work across nodes, over WireGuard. Each node reports on its host to the leader,
+ * and gets a plan of peers and routes in return.
+ */
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
 import type { RoutedReport } from '../../model/routed/plan.js'
@@ -16,6 +20,7 @@ export interface RoutedDeps {
   preferredPort(): number
   /** The node's lasting X25519 key, 32 bytes. */
   privateKey(): Promise<Uint8Array>
+  /** Lists the address ranges that the host already uses, and the routed addresses of its containers. */
   survey(signal: AbortSignal): Promise<HostNetworkSurvey>
   report(report: RoutedReport, signal: AbortSignal): Promise<unknown>
 }

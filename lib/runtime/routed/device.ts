@@ -1,4 +1,8 @@
-/** The node's WireGuard device, with its routes and firewall rules. Calls must not overlap. */
+/**
+ * Creates and repairs a node's WireGuard device, with its routes and firewall rules, by running `ip`, `wg` and `iptables`. The
+ * device carries the traffic of routed networks, on which containers reach each other directly across nodes. The plan is the
+ * desired state that the leader has sent. Calls must not overlap.
+ */
 
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { createSocket } from 'node:dgram'
@@ -80,7 +84,7 @@ export class WireGuardDevice {
     return (await readIp<Link>('link')).some(({ master }) => master?.startsWith(routedBridgePrefixOf(this.#deps.node)))
   }
 
-  /** Leaves the device to the containers that still run. */
+  /** Keeps the device for the containers that still run. A cleanup process removes it after the last has ended. */
   release(): void {
     this.#cleanup?.release()
   }

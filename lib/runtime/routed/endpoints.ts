@@ -9,9 +9,12 @@ export class EndpointResolver {
   readonly #addresses = new Map<string, string>()
   readonly #pending = new Set<string>()
 
-  /** Undefined until the name is resolved. @param isSilent The name is looked up again, because its address may have changed. */
+  /**
+   * The peer's `address:port`, or undefined until its name is resolved.
+   * @param isSilent The peer is unresponsive, so its name is looked up again in case its address has changed.
+   */
   of({ host, port }: PlannedPeer, isSilent: boolean): string | undefined {
-    // One zone that this host lacks, as in `fe80::1%eth9`, would make `wg` reject the settings of all peers.
+    // A single IPv6 zone that this host lacks, as in `fe80::1%eth9`, would make `wg` reject the settings of all peers.
     if (host === undefined || host.includes('%')) return undefined
     if (isIP(host) !== 0) return formatHostPort({ host, port })
     const address = this.#addresses.get(host)

@@ -1,9 +1,10 @@
 /**
- * routed: connects this node's containers to those of other nodes, for networks on which an address works everywhere.
+ * Routed networks give each container an address that works from every node, like Swarm's overlay networks, over WireGuard.
  *
- * The leader sends a plan of subnets, blocks and peers. `router` keeps a WireGuard device, routes and firewall rules equal to that
- * plan, and tells the leader what works. The kernel or wireguard-go carries the packets, so they flow without the peer.
- * Only `routed-networks` is loaded until the cluster has a routed network.
+ * The leader sends each node a plan: the networks' subnets, each node's blocks of addresses, and the WireGuard peers. `router`
+ * keeps the device, routes and firewall rules equal to that plan, and reports what works. The kernel or wireguard-go carries the
+ * packets, so they flow even while the skein peer is down. Only `routed-networks` is loaded until the cluster has a routed
+ * network.
  *
  * May import: base, storage, model, drivers. Must never know: the store, Raft, who leads.
  * @module

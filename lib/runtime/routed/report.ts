@@ -1,4 +1,8 @@
-/** Builds a node's report from the state of its device and its host. Pure. */
+/**
+ * Builds the report that a node sends to the leader about routed (WireGuard) networks: its key and port, unreachable nodes,
+ * subnets that clash with its host's, and the revision of the leader's plan that it has applied. A block is the part of a
+ * network's subnet that one node owns. Pure.
+ */
 
 import { type RoutedPlan, type RoutedReport, reportTextMax } from '../../model/routed/plan.js'
 import { subnetOf, subnetsOverlap } from '../../model/traffic/subnet.js'
@@ -9,7 +13,10 @@ export interface DeviceStatus extends Pick<RoutedReport, 'publicKey' | 'port' | 
   readonly matchesPlan: boolean
 }
 
-/** @param survey Taken after the plan arrived. Undefined while the engine is away. */
+/**
+ * @param survey The host's address ranges and container addresses, read after the plan arrived. Undefined while the Docker engine
+ * is unreachable.
+ */
 export function reportOf(plan: RoutedPlan, status: DeviceStatus, survey: HostNetworkSurvey | undefined): RoutedReport {
   const { publicKey, port, obstacle, unreachable, matchesPlan } = status
   const { clashes = [], confirmed = 0 } = plan.recorded ?? {}
@@ -28,7 +35,10 @@ export function ownsAddress({ networks }: RoutedPlan, address: string): boolean 
   return networks.some(({ blocks }) => blocks.some((block) => subnetsOverlap(subnetOf(block), subnetOf(`${address}/32`))))
 }
 
-/** A new bridge would cut the host off from the range that it overlaps. A bridge that exists already does no further harm. */
+/**
+ * The networks whose subnet overlaps a range that the host uses. A new bridge would cut the host off from that range. A network
+ * whose bridge already exists is not reported, because it does no further harm.
+ */
 export function clashesOf({ networks }: RoutedPlan, { ranges }: HostNetworkSurvey): RoutedReport['clashes'] {
   const used = ranges.map((range) => ({ ...range, parsed: subnetOf(range.subnet) }))
   return networks.flatMap(({ id, subnet }) => {

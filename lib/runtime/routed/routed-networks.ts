@@ -1,4 +1,8 @@
-/** Starts the router when the node gets a plan, and removes it with the last routed network. */
+/**
+ * A node's entry point for routed networks, on which containers reach each other across nodes over WireGuard. It saves the
+ * leader's plan of subnets and peers to disk, loads and starts the `RouteReconciler` with the first plan, and stops it when the
+ * last routed network is removed.
+ */
 
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm } from 'node:fs/promises'
@@ -46,7 +50,10 @@ export class RoutedNetworks implements ContainerRoutes {
     })
   }
 
-  /** Removes the device until the leader sends a plan again. WireGuard would otherwise send the original's packets to this copy. */
+  /**
+   * Called when this peer is rejected as a clone of a running node. Removes the device until the leader sends a plan again,
+   * because WireGuard would otherwise send the original's packets here.
+   */
   rejectedAsDuplicate(): void {
     if (this.#router !== undefined) void this.#change(() => this.#end('remove'))
   }

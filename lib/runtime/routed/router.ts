@@ -1,4 +1,8 @@
-/** The loop that keeps the node's device equal to its plan, and the leader's record equal to the node's state. */
+/**
+ * The reconcile loop for routed networks, on which containers reach each other across nodes over WireGuard. On each node, it
+ * keeps the device, routes and rules equal to the leader's plan, sends keepalives, and reports to the leader whenever the node's
+ * state differs from what the leader has recorded.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { abortable } from '../../base/async/abort.js'
@@ -40,6 +44,7 @@ export class RouteReconciler {
   #repairAtMs = 0
   #keepaliveAtMs = 0
   #port: number | undefined
+  /** Why the last round failed, or '' if it succeeded. */
   #blocker = ''
   #survey: { readonly plan: RoutedPlan; readonly atMs: number; readonly host: HostNetworkSurvey | undefined } | undefined
   #reporting: Promise<void> | undefined
@@ -57,7 +62,10 @@ export class RouteReconciler {
     this.#loop ??= this.#run()
   }
 
-  /** See `ContainerRoutes.prepare`. */
+  /**
+   * Checks that a task's routed networks work on this node, and throws if not. Call the result's `connect` before the container
+   * starts.
+   */
   async prepare(networks: readonly NetworkRef[], signal: AbortSignal): Promise<PreparedRoutes> {
     const sinceMs = this.#deps.clock.now()
     this.#pause.abort()
@@ -80,7 +88,10 @@ export class RouteReconciler {
     else await this.#device.remove()
   }
 
-  /** A container that started sooner could fail, or pass its trial, before the leader knows that it is cut off. */
+  /**
+   * Waits until each other node on these networks has either sent a packet, or is recorded as unreachable. A container that
+   * started sooner could fail, or pass its update's monitoring, before the leader knows that it is cut off.
+   */
   async #connect(networks: readonly NetworkRef[], sinceMs: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps
     const subnets = networks.flatMap(({ routed }) => (routed ? subnetOf(routed.subnet) : []))
@@ -127,7 +138,7 @@ export class RouteReconciler {
   async #round(): Promise<void> {
     const { logger } = this.#deps
     const [plan, isCurrent] = [this.#plan, this.#isCurrent]
-    // A device that has just vanished is created again before the node counts as unable.
+    // Retry once with a full repair, so that a device that has just vanished is created again before a failure is reported.
     const blocker = await this.#apply(plan, isCurrent)
       .catch(() => this.#apply(plan, isCurrent, { repairs: true }))
       .then(() => '', messageOf)

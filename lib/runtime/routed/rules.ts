@@ -1,8 +1,9 @@
 /**
- * The firewall rules and the policy routing of one node. Pure.
+ * Generates a node's iptables rules and policy routing for routed networks, which connect containers across nodes through a
+ * WireGuard device. A block is the part of a network's subnet that one node owns. Pure.
  *
- * Either keeps networks apart by itself, because a reload of the host's firewall removes the rules for a few seconds. Neither lets a
- * packet of a routed network reach the uplink unencrypted.
+ * Either mechanism isolates the networks by itself, because a reload of the host's firewall removes the rules for a few seconds.
+ * Neither lets a packet of a routed network reach the uplink unencrypted.
  */
 import { hashText, mixBits } from '../../base/hash.js'
 import { blockRange } from '../../model/routed/allocate.js'

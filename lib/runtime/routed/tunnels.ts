@@ -7,9 +7,12 @@
 import type { PlannedPeer } from '../../model/routed/plan.js'
 
 export const keepaliveEveryMs = 2_000
-/** WireGuard repeats a lost handshake after 5 s, and this allows for two repeats. */
+/**
+ * A peer counts as unreachable after this long without a packet. WireGuard repeats a lost handshake after 5 s, and this allows
+ * for two repeats.
+ */
 export const silentMs = 12_000
-/** WireGuard's own keepalives hold a NAT mapping open while the peer is stopped. */
+/** WireGuard's own keepalives hold a NAT mapping open while skein is not running. */
 const persistentSeconds = '25'
 
 export interface WireGuardState {
@@ -21,6 +24,7 @@ export interface WireGuardState {
 
 export interface WireGuardPeer {
   readonly endpoint: string | undefined
+  /** The peer's allowed IPs: the address ranges of that node's containers. */
   readonly blocks: readonly string[]
   readonly hasHandshake: boolean
   readonly receivedBytes: number
@@ -51,7 +55,7 @@ interface Tunnel {
   sampledMs: number
   /** The last packet arrived after this time. */
   heardAfterMs: number
-  /** When a packet was last noticed, or the node was last excused. */
+  /** When a packet was last noticed, or the node was last not ready, and so not expected to send any. */
   silentSinceMs: number
   restartedMs: number
 }
@@ -60,7 +64,11 @@ export class WireGuardPeers {
   /** By public key. */
   readonly #tunnels = new Map<string, Tunnel>()
 
-  /** @param unreachable The nodes of the last report. After a restart of the peer, they stay unreachable until they are heard. */
+  /**
+   * Updates each peer's reachability from the device's counters.
+   * @param unreachable The nodes that were last reported as unreachable. After a restart of skein, they stay so until a packet
+   * arrives.
+   */
   sample(peers: readonly PlannedPeer[], state: WireGuardState, nowMs: number, unreachable: readonly string[]): void {
     const planned = new Set(peers.map(({ publicKey }) => publicKey))
     for (const key of this.#tunnels.keys()) if (!planned.has(key)) this.#tunnels.delete(key)
@@ -114,7 +122,8 @@ export class WireGuardPeers {
     const blocks = ['allowed-ips', peer.blocks.join()]
     const at = (endpoint: string | undefined): readonly string[] => (endpoint === undefined ? [] : ['endpoint', endpoint])
     if (present === undefined) return [...head, ...blocks, ...at(planned)]
-    // A host that has rebooted ignores the old session, and cannot begin a new one with a node behind NAT.
+    // Re-add an unresponsive peer to force a new handshake. A host that has rebooted ignores the old session, and cannot begin a
+    // new one with a node behind NAT.
     if (this.#takeRestart(peer) && (present.hasHandshake || present.endpoint !== planned))
       return [...head, 'remove', ...head, ...blocks, ...at(present.hasHandshake ? present.endpoint : planned)]
     const hasBlocks = present.blocks.toSorted().join() === peer.blocks.toSorted().join()

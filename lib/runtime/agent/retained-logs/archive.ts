@@ -1,4 +1,8 @@
-/** The lines that a node keeps of each service, bounded by age and size. One loop does all writing and deleting. */
+/**
+ * Stores the logs of this node's tasks, so that they can be read after a task is removed. Each task's lines go into segments
+ * (files or memory buffers), which are deleted whole to keep each service within its age and size limits. All writes and
+ * deletions run one at a time.
+ */
 
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import type { Clock } from '../../../base/clock.js'
@@ -23,7 +27,7 @@ export interface ArchiveOptions extends LogRetention {
   readonly logger: Logger
 }
 
-/** What the archive has of one service. */
+/** The archive's state for one service. */
 interface Share {
   namespaceId?: string | undefined
   /** Its namespace is gone. A task that is still stopping may write more lines, which are not kept. */
@@ -43,7 +47,7 @@ interface Share {
 
 /** A search decodes a segment in one turn of the event loop. Smaller segments make more files. */
 const segmentBytesMax = 512 * 1024
-/** Old lines are deleted by segments, so a segment takes at most this part of the size and the time. */
+/** Old lines are deleted a segment at a time, so one segment covers at most 1/`segmentsMin` of `bytesMax` and of `keepMs`. */
 const segmentsMin = 16
 /** A file takes whole blocks. Counting them also bounds the number of files. */
 const blockBytes = 4096
@@ -125,7 +129,10 @@ export class LogArchive {
     return this.#nextFlush
   }
 
-  /** Deletes the lines of removed namespaces. Never rejects. @param isGone Takes a namespace's id. Undefined: no news of it. */
+  /**
+   * Deletes the lines of removed namespaces. Never rejects.
+   * @param isGone Takes a namespace's id, and returns undefined if its status is unknown.
+   */
   purge(isGone: (namespaceId: string) => boolean | undefined): Promise<void> {
     // `isGone` knows nothing of a namespace that is created while this call waits for its turn.
     const known = new Set(this.#shares.values())
@@ -195,7 +202,7 @@ export class LogArchive {
     const last = share.segments.get(task)?.at(-1)
     const growing = last && this.#growing.get(last)
     if (last !== undefined && growing !== undefined) {
-      // A quarter more holds a trace, and still bounds a segment whose every line is indented.
+      // Allow 25% more for a stack trace, which still bounds a segment whose every line is indented.
       const slack = isIndented ? 1.25 : 1
       const fits = last.sizeBytes < slack * fullBytes && firstMs - last.firstMs < (slack * this.options.keepMs) / segmentsMin
       if (fits || (growing.isInLine && last.sizeBytes < fullBytes + piecesMax * lineBytesMax)) return last
@@ -216,8 +223,8 @@ export class LogArchive {
   }
 
   /**
-   * The largest service gives way when the node runs out of space, so a chatty service cannot push a quiet one out. If something else
-   * has filled the disk and deleting all logs would not help, they stay.
+   * When the node runs out of space, deletes from the service with the most logs, so that a chatty service cannot evict a quiet
+   * one. If something else has filled the disk and deleting all logs would not help, they stay.
    */
   async #reclaimSpace(wantedBytes: number): Promise<boolean> {
     const targetBytes = this.#usedBytes + (await this.options.store.availableBytes(this.#usedBytes)) - wantedBytes

@@ -1,6 +1,7 @@
 /**
- * Copies the output of this node's tasks to the archive. A unit with `copyOutput` hands its records over as it writes them. Any
- * other unit is read through `logs`: a container from its start, and a task of another driver once a poll has found a line.
+ * Copies the output of this node's tasks to the log archive, which keeps it after a task is removed. A unit (the driver's handle
+ * for a task) with `copyOutput` pushes its records as it writes them. Any other unit is streamed through `logs`: a container from
+ * its start, and a task of another driver once a poll has found a line.
  */
 
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
@@ -33,7 +34,7 @@ interface Entry extends ListedTask {
   stop?: AbortController
 }
 
-/** One timer polls the silent tasks in turn. With 5,000 of them, each is polled every 50 s. */
+/** One timer polls the tasks without an open log stream in turn. With 5,000 of them, each is polled every 50 s. */
 const poll = { everyMs: 1_000, tasksMax: 100 }
 /** How long a driver gets to yield the last lines of an ended task. The task's removal and the peer's stop wait for them. */
 const lastLinesMs = 5_000
@@ -41,9 +42,9 @@ const lastLinesMs = 5_000
 export class LogCollector {
   readonly archive: LogArchive
   readonly #entries = new Map<string, Entry>()
-  /** Running tasks that nobody reads, in the order of their next poll. */
+  /** Running tasks without an open log stream, in the order of their next poll. */
   readonly #silent = new Set<Entry>()
-  /** A start of the peer finds thousands of ended tasks at once. */
+  /** Limits the final reads, because a starting peer may find thousands of ended tasks at once. */
   readonly #limit = limitConcurrency(8)
   #cancelPoll: (() => void) | undefined
   #isClosed = false
@@ -81,7 +82,7 @@ export class LogCollector {
       void this.#readRest(entry)
     } else if (entry.phase === 'waiting' && taskStateRank(state) >= taskStateRank('starting')) {
       entry.phase = 'begun'
-      // An engine holds only the newest megabytes, and a stream from it costs little beside a container.
+      // Follow a container at once. The engine keeps only the newest megabytes, and a stream is cheap compared with a container.
       if (isContainer(entry.task.spec)) this.#follow(entry)
       else this.#pollLater(entry)
     }
@@ -96,7 +97,7 @@ export class LogCollector {
     this.#entries.delete(id)
   }
 
-  /** Call it before the drivers close. The next start goes on where the copies of running tasks end. */
+  /** Call it before the drivers close. After a restart, copying resumes where each running task's archived lines end. */
   async close(): Promise<void> {
     this.#cancelPoll?.()
     const entries = [...this.#entries.values()]

@@ -1,4 +1,8 @@
-/** A node's response about the lines that it has of a service. It reads from the wanted end, and stops when it has enough. */
+/**
+ * Serves a request for a service's logs on one node. It combines the node's log archive with the lines that only the drivers
+ * have, scans from the requested end, and stops when it has enough. A "listed" task is one that the node still has. Marker lines
+ * tell the reader that the scan ran out of time (`late`) or hit a size limit (`full`).
+ */
 import { isUtf8 } from 'node:buffer'
 import { messageOf } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
@@ -22,7 +26,7 @@ import type { LogArchive } from './archive.js'
 import type { LogCollector } from './collector.js'
 import { extentsOf, type LineSource, linesAfter, type SegmentExtent } from './unarchived-lines.js'
 
-/** A task that is gone has no source. */
+/** One task's log. `source` reads from its driver, and is undefined once the task is removed. */
 interface SearchedLog {
   readonly task: string
   readonly extents: readonly SegmentExtent[]
@@ -36,9 +40,12 @@ type Found = BoundedLines<NodeLine>
 
 /** Outside a search, this much is read of each listed task, and of all other tasks together. */
 const readLimit: LogLimit = { lines: 200_000, chars: 48 * 1024 * 1024 }
-/** A node scans for this long, which is enough for several times the default size. The leader waits longer. */
+/** The time limit of a scan, which is enough for several times the default archive size. The leader waits longer. */
 const scanMs = 15_000
-/** An engine reads a tail much faster than a time. The margin covers one millisecond, whose lines `linesAfter` has to count. */
+/**
+ * Extra lines to request with a tail, which an engine serves much faster than a query by time. The margin covers one millisecond,
+ * whose lines `linesAfter` has to count.
+ */
 const tailMargin = 1_000
 
 export async function* searchRetainedLogs(
@@ -120,7 +127,7 @@ async function scan(archive: LogArchive, logs: readonly SearchedLog[], filter: L
   for (const { task, extents, source, isCurrent } of logs)
     if (source && !isCurrent && !signal.aborted)
       await take(task, linesAfter(archive, extents, source, newest), Number.MAX_SAFE_INTEGER)
-  // A reader that follows gets such a line when it ends.
+  // Include lines that have no newline yet. A reader that follows gets such a line once it is complete.
   for (const { task, unfinished } of isSearch(filter) && !filter.follow ? logs : [])
     for (const line of unfinished.flatMap((each) => new LineMatcher(filter).push(each)))
       found.add({ ...line, task, unfinished: true }, Number.MAX_SAFE_INTEGER)

@@ -1,4 +1,7 @@
-/** Where kept lines lie: in files, or in memory. A segment holds records of one task, in the format of `TaskLog`. */
+/**
+ * The storage backends of a node's log archive: files, or memory. A segment is one chunk of one task's log, in the record format
+ * of `TaskLog`.
+ */
 import { appendFile, mkdir, readdir, readFile, rm, rmdir, stat, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseTaskId } from '../../../model/tasks/task.js'

@@ -3,7 +3,10 @@ import type { Clock } from '../../../base/clock.js'
 import type { UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { LineSource } from './unarchived-lines.js'
 
-/** The driver is asked when a task that has written is quiet, and then ever less often. Shorter times cost more requests. */
+/**
+ * After a stream has been quiet for `first`, the driver is asked for its newest line, and then with exponential backoff up to
+ * `max`. Shorter times cost more requests.
+ */
 const quietMs = { first: 2_000, max: 30_000 }
 
 export class StallWatch {

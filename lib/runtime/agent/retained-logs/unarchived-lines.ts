@@ -1,4 +1,7 @@
-/** Finds the lines that a driver has and the archive lacks. The archive's content is the only record of how far a copy has come. */
+/**
+ * Finds the log lines that a task's driver has and the node's log archive lacks, so that copying can resume without duplicates.
+ * There is no separate cursor: the position is derived from the last archived lines.
+ */
 import { crc32 } from 'node:zlib'
 import { LogPosition } from '../../../model/tasks/log-position.js'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
@@ -14,7 +17,7 @@ export interface SegmentExtent {
   readonly sizeBytes: number
 }
 
-/** An engine stamps the two streams apart, so their lines may be out of order by this much. */
+/** An engine timestamps stdout and stderr separately, so their lines may be out of order by this much. */
 const disorderMs = 1_000
 
 /** Repeats are noticed in files with fewer lines than this. */

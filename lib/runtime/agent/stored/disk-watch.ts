@@ -1,4 +1,7 @@
-/** Detects a disk that takes no writes. Averages of finished writes cannot, because a hung write never finishes. */
+/**
+ * Detects that this node's disk has stalled, from the age of the oldest unfinished write. An average of finished writes could
+ * not, because a hung write never finishes.
+ */
 
 import type { Clock } from '../../../base/clock.js'
 import { stalledAfterMs } from '../../../model/nodes/host-measures.js'
@@ -39,7 +42,7 @@ export class DiskWatch {
     let ticks = 0
     this.follow(() => probing)
     return clock.every(tickMs, () => {
-      // Each hung write blocks one of libuv's four threads, so there is no test write beside another that waits.
+      // Each hung write blocks one of libuv's four threads, so make no test write while another write is waiting.
       if (++ticks % probeEveryTicks === 0 && this.#writeAgeMs === 0)
         probing ??= probe().then(() => {
           probing = undefined

@@ -1,4 +1,7 @@
-/** What becomes of stored tasks when the agent starts again. */
+/**
+ * Decides the state of this node's stored tasks after the agent restarts. Each driver is asked for the tasks that still run; a
+ * "unit" is its handle for one. Those are adopted, and the other tasks that had started are reported as failed or shut down.
+ */
 
 import { effectiveHealth } from '../../../model/spec/health.js'
 import { isTerminal, type TaskState, taskStateRank } from '../../../model/tasks/task.js'

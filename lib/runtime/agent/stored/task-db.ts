@@ -39,7 +39,7 @@ interface StoredRow extends StoredTask {
 
 export type TaskRows = Pick<TaskDb, 'hasForgotten' | 'load' | 'write' | 'filled' | 'close'>
 
-/** For a peer without a directory. It never starts again, so nothing would read its rows. */
+/** A table that stores nothing, for a peer without a data directory. Such a peer never restarts, so nothing would read its rows. */
 export const noTaskRows: TaskRows = {
   hasForgotten: false,
   load: async () => [],
@@ -210,7 +210,10 @@ const firstFields: Reader<AssignedTask['spec']> = transform(
   }),
 )
 
-/** Fields from level 3 on are kept as the managers sent them: the digest of the table guards them against damage. */
+/**
+ * Fields added at feature level 3 or later are not validated, but kept as the managers sent them. The table's digest detects
+ * damage to them.
+ */
 const taskSpec: Reader<AssignedTask['spec']> = (value, path) => {
   const first = firstFields(value, path)
   const stored = value as Partial<AssignedTask['spec']>

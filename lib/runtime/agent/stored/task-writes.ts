@@ -1,6 +1,7 @@
 /**
- * Decides how long the worker waits for its disk. A task starts only once that is stored. Everything else waits briefly, so that a
- * node whose disk hangs still follows route changes, stops tasks and reports their ends.
+ * Decides how long the agent waits for writes of task states to its disk. A task starts only once its `starting` state is stored.
+ * Any other write is awaited for at most `waitMaxMs`, so that a node whose disk hangs still applies route changes, stops tasks
+ * and reports their exits.
  */
 
 import { type Deferred, deferred } from '../../../base/async/deferred.js'

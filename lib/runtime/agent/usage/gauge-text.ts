@@ -4,7 +4,7 @@ import { metricValueMax } from '../../../protocol/contract/peers/usage-rows.js'
 export type GaugeReading = { readonly value: number } | { readonly fault: string }
 
 const decimal = /^[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?$/i
-/** No number is longer, and a fault quotes no more. */
+/** The maximum length of a value, and of the part of it that an error quotes. */
 const valueLengthMax = 64
 
 /** Adds up all series of that name, whatever their labels. Other lines are not checked. The time is linear in the text. */

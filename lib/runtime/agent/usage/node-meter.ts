@@ -1,4 +1,7 @@
-/** Runs the measuring of one node: reads its tasks every two seconds, and publishes the sums with its proxies' traffic. */
+/**
+ * Collects one node's usage metrics for the autoscaler. Every two seconds it measures the node's tasks, adds the traffic that its
+ * proxies have counted, and publishes the sums per service through gossip. `isBlind` means that a proxy has stopped reporting.
+ */
 import type { Clock } from '../../../base/clock.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { parseTaskId } from '../../../model/tasks/task.js'

@@ -1,4 +1,4 @@
-/** Reads the gauge of `autoscale.metric` from one task. */
+/** Scrapes the Prometheus gauge that `autoscale.metric` names from one task over HTTP. Runs on the task's node. */
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { messageOf } from '../../../base/errors.js'
@@ -9,7 +9,7 @@ import { faultLengthMax } from '../../../protocol/contract/peers/usage-rows.js'
 import { addressOf, type ProbeTarget } from '../health-probe.js'
 import { gaugeIn } from './gauge-text.js'
 
-/** Below the time between two readings. */
+/** Shorter than the interval between two readings. */
 const responseTimeoutMs = 1_500
 /** About 10,000 series. The node holds the responses of many tasks at once. */
 const responseBytesMax = 1024 * 1024

@@ -1,4 +1,7 @@
-/** Measures the tasks of this node, and keeps the latest metrics of each. */
+/**
+ * Measures the CPU, memory and custom autoscaling gauge of each task on this node, keeps the latest values, and sums them per
+ * service. A unit is the driver's handle for a task.
+ */
 import type { Clock } from '../../../base/clock.js'
 import { warnOfFailure } from '../../../base/user-code.js'
 import { isUnready } from '../../../model/spec/health.js'
@@ -24,7 +27,7 @@ interface Entry {
   isReady: boolean
   resources: Pick<TaskMetrics, 'cpus' | 'memoryBytes'>
   gauge: Pick<TaskMetrics, 'metric' | 'metricFault'>
-  /** The last reading of the processor time. */
+  /** The last reading of the CPU time. */
   cpu?: { readonly seconds: number; readonly atMs: number } | undefined
   /** Set while the driver is being asked. */
   requestedAtMs?: number | undefined
@@ -94,7 +97,8 @@ export class TaskMeter {
       const usage = await unit.usage?.()
       const [before, seconds, atMs] = [entry.cpu, amountOf(usage?.cpuSeconds), clock.now()]
       entry.cpu = seconds === undefined ? undefined : { seconds, atMs }
-      // The time falls when a process ends whose parent is outside the task. The rate is then negative, and counts as unknown.
+      // CPU time decreases when a process exits whose parent is outside the task. The rate is then negative, and counts as
+      // unknown.
       const cpus = before && seconds !== undefined ? (seconds - before.seconds) / ((atMs - before.atMs) / 1_000) : undefined
       entry.resources = definedFields({ cpus: amountOf(cpus), memoryBytes: amountOf(usage?.memoryBytes) })
     } catch (error) {
@@ -112,7 +116,7 @@ async function readInto(entry: Entry, source: GaugeSource, { task }: MeteredTask
   entry.isReadingGauge = false
 }
 
-/** A driver of the app's may return anything. */
+/** Validates a number, because a custom driver may return anything. */
 function amountOf(value: unknown): number | undefined {
   return typeof value === 'number' && value >= 0 && value <= Number.MAX_SAFE_INTEGER ? value : undefined
 }

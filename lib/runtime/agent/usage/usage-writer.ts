@@ -1,4 +1,8 @@
-/** Decides which usage rows of this node are written to gossip, and when the node confirms them. Pure. */
+/**
+ * Limits the gossip traffic of this node's usage metrics. Each service has a row, which is rewritten at once only if it has
+ * changed noticeably. A separate "meter" row is rewritten periodically, to confirm to the managers that the rows are still
+ * current. `isBlind` means that a proxy has stopped reporting. Pure.
+ */
 
 import { meanLatencyOf, type UsageRow } from '../../../model/tasks/usage.js'
 import type { MeterRow } from '../../../protocol/contract/peers/usage-rows.js'
@@ -8,13 +12,16 @@ export interface UsageTables {
   readonly meters: { set(key: '', row: MeterRow): void }
 }
 
-/** A metric that moves by less than this share is not sent at once. It is half of the autoscaler's tolerance. */
+/** A metric that changes by less than this fraction is not sent at once. It is half of the autoscaler's tolerance. */
 const moveMin = 0.05
 /** Smaller metrics are compared as if they had this size, so that one clock tick of an idle process is no change. */
 const floors = { cpus: 0.15, memoryBytes: 32 * 1024 * 1024, latencyMs: 5, open: 10 }
 /** About 15 KB. A node with more changes sends the largest first, and the others in the next seconds. */
 export const rowsAtOnceMax = 100
-/** Managers drop the metrics of a node after two silent periods. Requests move to other nodes, and must not count twice for long. */
+/**
+ * The confirmation intervals with and without requests. Managers drop a node's metrics after two missed intervals. The requests
+ * of a failed node move to other nodes, and must not be counted twice for long.
+ */
 const periodsMs = { busy: 2_000, quiet: 30_000 }
 /** Timers are not exact, and a confirmation must not slip to the next round. */
 const earlyMs = 500

@@ -28,7 +28,11 @@ function withPipefail(command: readonly string[]): readonly string[] {
   return [program, flag, choosePipefail, program, script, ...rest]
 }
 
-/** @param key The same for all backups of a volume. What an earlier one has left, as after a crash of the peer, is killed first. */
+/**
+ * Runs the command, and resolves with its exit code.
+ * @param key The same for all backups of a volume. Processes left by an earlier backup, as after a crash of the peer, are killed
+ * first.
+ */
 export async function execBackup(exec: Exec, key: string, command: readonly string[], options: ExecOptions): Promise<number> {
   const kill = (value: string): Promise<number> =>
     exec(['/bin/sh', '-c', killChildrenFirst, 'sh', `${variable}=${value}`], { signal: AbortSignal.timeout(killWithinMs) })

@@ -1,7 +1,10 @@
 /**
- * Removes containers that must not outlive their peer: those of self-fencing tasks, and all those of a peer without a directory,
- * which can never return. It also resumes those that the peer had paused, even if the peer only hangs. A helper process acts when its standard input closes, so
- * it also covers SIGKILL. A supervisor may kill the helper too, so the list is also kept in a file for `skein fence`.
+ * A watchdog process that removes containers that must not outlive their peer: those of self-fencing tasks, which must never run
+ * twice, and all those of a peer without a data directory, which can never return. It also unpauses containers that the peer had
+ * paused, even if the peer only hangs.
+ *
+ * The helper acts when its standard input closes, so it also covers SIGKILL. A supervisor may kill the helper too, so the list is
+ * also kept in a file for `skein fence`.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -61,7 +64,10 @@ export async function removeGuarded(driverDir: string): Promise<readonly string[
   return removed.flat()
 }
 
-/** Reads lines of `[task, GuardedResources | null]`, each a sign of life. It ignores the signals that a service manager sends to all of a peer's processes. */
+/**
+ * The helper's source. It reads JSON lines of `[task, GuardedResources | null]`, each of which is also a heartbeat. It ignores
+ * the signals that a service manager sends to all of a peer's processes.
+ */
 const script = `
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP']) process.on(signal, () => {})
 const tasks = new Map()
@@ -92,7 +98,8 @@ export class ContainerGuard {
 
   /**
    * @param dir The driver's directory.
-   * @param silenceMs A peer that is silent for this long has its paused containers resumed. Less would fail the copies of a busy peer.
+   * @param silenceMs If the peer sends no heartbeat for this long, its paused containers are resumed. A shorter time would fail
+   * the volume snapshots of a busy peer.
    */
   constructor(socket: string, dir: string | undefined, silenceMs = 10_000) {
     this.#silenceMs = silenceMs

@@ -44,7 +44,7 @@ export class ContainerLog {
     this.#logStore = logStore
   }
 
-  /** Releases readers that follow. The engine would end their streams at once before the start. */
+  /** Unblocks readers that follow the log. Before the container's start, the engine would end their streams at once. */
   started(): void {
     this.#readable.resolve()
   }

@@ -1,4 +1,8 @@
-/** One run of a container. Afterwards its log is copied, and the container is removed unless its slot retains it. */
+/**
+ * The Docker driver's handle ("unit") for one task: it starts the container, waits for its exit across engine outages, and stops
+ * it. Afterwards the container's log is copied, and the container is removed unless it is retained for the same replica's next
+ * task.
+ */
 
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -47,7 +51,7 @@ export interface ContainerParts {
   /** Reports that the engine has stopped responding for the running container. */
   lost(): void
   entered(phase: ContainerPhase): void
-  /** What to add to the error of a run. */
+  /** A hint to append to the error message of a failed run. */
   adviceOn(run: ContainerRun): string | undefined
   /** Resolves when the task has its container, and no other one is in the way of the start. */
   beforeStart(signal: AbortSignal): Promise<void>
@@ -55,12 +59,12 @@ export interface ContainerParts {
   recreate(signal: AbortSignal): Promise<void>
   /** Gives up the container with its files and unused networks. Never rejects. */
   release(ending: ContainerEndReason): Promise<void>
-  /** Like `release`, for an engine that is away. The log is copied, and the container removed, when the engine is back. */
+  /** Like `release`, while the engine is unreachable. The log is copied, and the container removed, when the engine is back. */
   abandon(log: ContainerLog): Promise<void>
 }
 
 type Inspected = Dockerode.ContainerInspectInfo
-/** A running container is given by the engine's description. */
+/** For a running container, the phase is its inspect result. */
 export type ContainerPhase = 'starting' | Inspected | 'ended'
 
 const killedCode = 137
@@ -190,7 +194,7 @@ export class ContainerUnit implements Unit {
     await (await this.#attached.promise)?.relay()
   }
 
-  /** The engine locks the container during a copy, so a stop breaks the copy off. */
+  /** The engine locks the container while it copies files, so a stop aborts the copy. */
   files(): UnitFiles {
     const inspected = this.#inspected
     if (inspected === undefined) throw new Error('its container has not started')

@@ -1,4 +1,7 @@
-/** Measures containers by the files of their cgroups. Where the peer cannot read those, it asks the engine, at a slow pace. */
+/**
+ * Reads a container's CPU and memory usage from its cgroup files. Where the peer cannot read those, it falls back to the engine's
+ * stats API, with a rate limit.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { definedFields } from '../../../model/tasks/usage.js'
 import type { UnitUsage } from '../driver.js'
@@ -11,7 +14,7 @@ type Read = (path: string) => string | undefined
 const mount = '/sys/fs/cgroup'
 /** A call costs the engine several milliseconds. At this pace that is about 1 % of a core, and 100 containers take 50 s. */
 const paceMs = 500
-/** By engine, the end of the last call's pause. */
+/** By engine, a promise that resolves when the next stats call may be made. */
 const queueTails = new WeakMap<object, Promise<unknown>>()
 
 /**

@@ -1,4 +1,7 @@
-/** Checks a copy of sent files while tasks may write it. The leader lets tasks leave a lost node only with an unchanged copy. */
+/**
+ * Watches this node's writable copy of files that a deploy uploaded, and reports to the leader whether it now holds data, for
+ * example because tasks have modified it. If the node is lost, the leader moves its tasks only if the copy was unchanged.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isMeantForData } from '../../files/merge.js'
 import { type CopyLocation, type FilesCopyState, isUnchanged, stateOf } from './files-copy.js'
@@ -6,7 +9,7 @@ import { type CopyLocation, type FilesCopyState, isUnchanged, stateOf } from './
 export interface WatchedCopy {
   /** The path as the stack file has it. */
   readonly source: string
-  /** Runs `work` while no merge does. */
+  /** Runs `work` while no newly uploaded files are being merged into the copy. */
   open(work: (location: CopyLocation) => Promise<void>): Promise<void>
   /** Resolves with false if the report may be lost. */
   report(isData: boolean): Promise<boolean>
@@ -31,7 +34,7 @@ export async function watchCopy({ source, open, report }: WatchedCopy, signal: A
       }
       pauseMs = Math.min(pause.maxMs, Math.max(pause.minMs, pause.factor * (performance.now() - startMs)))
     }
-    // If the engine is away, the last report stands.
+    // If the engine is unreachable, the last report remains valid.
     const isRead =
       isData === true ||
       (await open(check).then(

@@ -74,7 +74,10 @@ function routedAddressOf({ networks }: Assigned['spec']): string | undefined {
   return networks.find(({ routed }) => routed)?.routed?.address
 }
 
-/** Servers announce the first address of their host name. The engine writes these entries before its own. */
+/**
+ * Clustered servers advertise the first address of their host name, so map it to the routed address, which other nodes can reach.
+ * The engine writes these entries before its own.
+ */
 function extraHosts(task: Assigned): readonly string[] | undefined {
   const { hosts, hostname = chosenHostname(task) } = task.spec.container ?? {}
   const address = routedAddressOf(task.spec)
@@ -104,7 +107,7 @@ export function createBody(task: Assigned, around: ContainerSetup) {
   const env = { ...spec.env, SKEIN_TASK: id, SKEIN_SERVICE: service, SKEIN_SLOT: slot }
   return {
     Image: around.image,
-    // The engine clears the image's entrypoint for one empty word.
+    // The engine clears the image's entrypoint if it is given a single empty string.
     Entrypoint: container.entrypoint?.length === 0 ? [''] : container.entrypoint,
     Cmd: spec.command.length === 0 ? undefined : spec.command,
     Env: Object.entries(env).map(([name, value]) => `${name}=${value}`),

@@ -15,7 +15,7 @@ export async function createContainer(
   remove: (id: string) => Promise<void>,
 ): Promise<string> {
   const name = containerName(task)
-  // A variant was chosen for its platform already.
+  // If the image name is one of skein's own marker tags, it already refers to the variant for the task's platform.
   const platform = isMark(around.image) ? undefined : task.spec.container?.platform
   const request = { query: { name, platform }, body: createBody(task, around) }
   const create = async (): Promise<string> => (await engine.call<{ Id: string }>('POST', '/containers/create', request)).Id

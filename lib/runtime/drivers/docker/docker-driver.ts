@@ -1,3 +1,9 @@
+/**
+ * The Docker driver, which runs a node's tasks as containers. `prepare` sets up a task's image, volumes, networks and secrets,
+ * creates its container, and returns a unit (the handle that starts and stops it). `recover` adopts containers after a restart of
+ * the peer, and a sweep removes what no task needs. A "retained" container outlasts its task, and is reused by the next task of
+ * the same slot (replica).
+ */
 import { mkdir, rm } from 'node:fs/promises'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../../base/async/abort.js'
@@ -52,12 +58,15 @@ import { removeContainer } from './volume-mounts.js'
 /** More requests at once only queue inside the engine, where they run into their deadlines. Fewer leave processors idle. */
 const requestsAtOnceMax = 8
 
-/** What a task has so far. Its container is created again if a prune removes it before the start. */
+/**
+ * What has been created for a task so far. Its container is created again if `docker container prune` removes it before the
+ * start.
+ */
 interface Made {
   id: string | undefined
   files?: WrittenFiles
   plan?: Plan
-  /** See `ContainerParts`. */
+  /** For a reused container, the time at which the log of its earlier tasks ends. */
   afterMs?: number | undefined
 }
 
@@ -65,7 +74,7 @@ interface Plan extends ContainerSetup {
   readonly networks: readonly NetworkAttachment[]
 }
 
-/** The driver for one start of one peer. */
+/** One instance serves one peer, from its start to its stop. */
 export class DockerDriver {
   readonly disk: EngineDisk
   readonly data: TaskData
@@ -86,7 +95,7 @@ export class DockerDriver {
   readonly #logStore: LogStore
   readonly #sent: SentFiles
   readonly #logBounds: LogBounds
-  /** By task, the logs that are still in the engine because it was away when their tasks ended. */
+  /** By task, the logs that are still in the engine because it was unreachable when their tasks ended. */
   readonly #uncopied = new Map<string, ContainerLog>()
   readonly #unadopted = new Map<string, KeptLog>()
   readonly #limit = limitConcurrency(requestsAtOnceMax)
@@ -184,7 +193,7 @@ export class DockerDriver {
     return await this.#networks.survey(this.#watch.info ?? (await this.#ready()), signal)
   }
 
-  /** The builds of a namespace share a network. No network of a user has a dot in its name. */
+  /** The builds of a namespace share a network. Its name has a dot, so it cannot clash with a user's network. */
   async withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void> {
     const networks = [{ id: `${owner.namespaceId}.builds`, name: 'skein.builds' }]
     const user = { id: build, service: 'build', spec: { ...owner, networks } }
@@ -207,7 +216,10 @@ export class DockerDriver {
     }
   }
 
-  /** An engine that has restarted between two pings fails one of them. */
+  /**
+   * Also fails once if a container lost its connection to the engine since the last ping, so that a restart of the engine between
+   * two pings is noticed.
+   */
   async ping(signal: AbortSignal): Promise<void> {
     const wasLost = this.#wasLost
     this.#wasLost = false
@@ -236,7 +248,8 @@ export class DockerDriver {
       for (const task of this.#watch.info === undefined ? [] : tasks) {
         const found = await this.retained.findStarted(task)
         if (found === undefined) continue
-        // The last peer died while it took a copy. Its guard may be resuming the container too.
+        // The previous peer process died while the container was paused for a snapshot. Its `ContainerGuard` may be resuming the
+        // container too.
         if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false).catch(ignoreStatuses(409, 500))
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoreStatuses(404))
         await this.data.adopt(task, found)
@@ -271,7 +284,10 @@ export class DockerDriver {
     return new Map([...this.#unadopted, ...(await this.#logStore.kept())])
   }
 
-  /** Containers that were not stopped keep running, unless the guard removes them. */
+  /**
+   * Containers that were not stopped keep running, except those that `ContainerGuard` removes because they must not outlive the
+   * peer.
+   */
   async close(): Promise<void> {
     const timer = setTimeout(() => this.#engine.close(), engineTimeoutMs)
     this.#sent.close()
@@ -374,7 +390,10 @@ export class DockerDriver {
     await createFolders(this.#engine, found, plan, task.id, signal)
   }
 
-  /** Makes way for another `#assemble`. The task's files stay, because its secrets are no longer in memory. */
+  /**
+   * Undoes `#assemble`, so that it can run again. The task's secret and config files stay, because its secrets are no longer in
+   * memory.
+   */
   async #undo(task: Assigned, made: Made): Promise<void> {
     await this.#discard(task, made.id, 'cancelled')
     made.id = undefined

@@ -1,4 +1,7 @@
-/** The connection to one Docker engine: version negotiation, deadlines and readable errors. */
+/**
+ * An HTTP client for the API of one Docker engine, over its local socket. It negotiates the API version, applies timeouts and
+ * turns failures into readable errors.
+ */
 
 import { setMaxListeners } from 'node:events'
 import { Agent, type ClientRequest, request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http'
@@ -103,7 +106,7 @@ export class Engine {
     return `${isPodman(version) ? 'Podman' : 'Docker'} ${version.Version}, API ${this.#api}`
   }
 
-  /** The response to the last greeting. Asking again is costly, because the engine spawns processes for it. */
+  /** The version that `greet` last read. It is cached, because the engine spawns processes for each `/version` request. */
   async version(signal: AbortSignal): Promise<EngineVersion> {
     return this.#version ?? (await this.read<EngineVersion>('/version', { signal }))
   }
@@ -112,7 +115,7 @@ export class Engine {
     return this.call('GET', path, request)
   }
 
-  /** Exchanges JSON. */
+  /** Sends a request, and resolves with the parsed JSON response. */
   call<T = unknown>(method: Method, path: string, request: EngineRequest = {}): Promise<T> {
     return this.#within(request, async (signal) => {
       const response = await responseTo(this.#send(method, this.#versioned(path), request, signal))
@@ -144,7 +147,10 @@ export class Engine {
     return this.#upgrade(path, protocol, { headers, signal })
   }
 
-  /** Whether a request failed because the engine stops. An engine that shuts down fails the requests under way in many ways. */
+  /**
+   * Whether a request failed because the engine is shutting down. Requests in flight then fail in many ways, so this tests
+   * whether a new request still connects.
+   */
   async isGone(error: unknown): Promise<boolean> {
     const isUnreachable = (cause: unknown): boolean => isSkeinError(cause, 'ERR_SKEIN_UNREACHABLE')
     const query = { limit: 1 }
@@ -157,7 +163,7 @@ export class Engine {
     return this.#isClosed
   }
 
-  /** Breaks off all requests and refuses new ones. */
+  /** Aborts all requests and refuses new ones. */
   close(): void {
     this.#isClosed = true
     this.#agent.destroy()

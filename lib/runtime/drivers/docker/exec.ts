@@ -1,4 +1,9 @@
-/** Runs a command in a running container. */
+/**
+ * Runs a command in a running container, as `docker exec` does. A probe is the command of a health check.
+ *
+ * The engine has no call that kills an exec. A command that may have to be killed is therefore marked with a unique environment
+ * variable, which identifies its processes.
+ */
 import { randomUUID } from 'node:crypto'
 import { addAbortSignal, type Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -67,7 +72,10 @@ function screenOf(terminal: TerminalSize | undefined) {
   return { Tty: terminal !== undefined, ConsoleSize: terminal && [terminal.rows, terminal.columns] }
 }
 
-/** The engine accepts a start before it asks containerd. So only output, an exit or a process id shows that the task was reached. */
+/**
+ * Runs a probe, and reports through `onDelay` whether the engine is holding it up. The engine accepts a start before it calls
+ * containerd, so only output, an exit or a process id shows that the command reached the container.
+ */
 async function attendProbe(engine: Engine, Id: string, options: ExecOptions): Promise<number> {
   const over = new AbortController()
   const signal = anySignal([options.signal, over.signal])
@@ -79,7 +87,8 @@ async function attendProbe(engine: Engine, Id: string, options: ExecOptions): Pr
     while (!(await hasProcess()))
     options.onDelay?.(undefined)
   }
-  watchStart().catch(() => {}) // `attend` meets the same abort or outage
+  // `startAndWait` reports the same abort or outage
+  watchStart().catch(() => {})
   try {
     const code = await attend(engine, Id, {
       ...options,
@@ -97,7 +106,10 @@ async function attendProbe(engine: Engine, Id: string, options: ExecOptions): Pr
   }
 }
 
-/** A closed connection reads as end-of-file. The command is killed first, so that it cannot take half an upload for the whole. */
+/**
+ * Runs a command with piped input. A closed connection reads as end-of-file, so if the input is interrupted, the command is
+ * killed first. Otherwise it could mistake half an upload for the whole.
+ */
 async function attendPiped(engine: Engine, marked: MarkedExec, options: ExecOptions): Promise<number> {
   const { signal, input = [] } = options
   signal.throwIfAborted()
@@ -136,7 +148,10 @@ async function attendPiped(engine: Engine, marked: MarkedExec, options: ExecOpti
   return code
 }
 
-/** @param killer Runs if the peer crashes before the input is complete. */
+/**
+ * Starts an exec, relays its input and output, and resolves with its exit code.
+ * @param killer A command that runs if the peer crashes before the input is complete.
+ */
 async function attend(
   engine: Engine,
   Id: string,

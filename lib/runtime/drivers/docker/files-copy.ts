@@ -1,6 +1,9 @@
 /**
- * One volume of sent files, read and written through the engine's archive calls. The peer needs no rights on the volume, and need
- * not share a file system with the engine. Beside the files, the volume records what skein has last put there.
+ * Maintains a copy, in a Docker volume, of the files that a deploy uploaded for a mount. Tasks may change the copy, so a new
+ * version is merged into it. For that, the volume also records what skein last wrote there.
+ *
+ * All access uses the engine's archive API, as `docker cp` does. The peer therefore needs no permissions on the volume, and need
+ * not share a file system with the engine.
  */
 import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
@@ -12,7 +15,7 @@ import { archiveEnd, headerOf, paddingOf } from '../../files/tar.js'
 import { type ReadEntry, readTar } from '../../files/tar-reader.js'
 import { type Engine, ignoreStatuses } from './engine.js'
 
-/** A container that has the volume at `at`. It need not run. */
+/** A container that mounts the volume at the path `at`. It need not be running. */
 export interface CopyLocation {
   readonly engine: Engine
   readonly container: string
@@ -23,9 +26,11 @@ export interface CopyLocation {
 export interface FilesCopyState {
   /** Counts the writes. They alternate between two files, so that a full disk or a crash leaves the earlier state. */
   readonly serial: number
-  /** Absent while a merge is under way. */
+  /** The digest of the version that was last merged in. Absent while a merge is under way. */
   readonly digest?: string
+  /** What skein last wrote, by path: the base of the next three-way merge. */
   readonly base: readonly (readonly [string, FileState])[]
+  /** The paths that an unfinished merge may have written or removed. */
   readonly pending: readonly string[]
 }
 
@@ -45,7 +50,7 @@ export async function stateOf(location: CopyLocation): Promise<FilesCopyState> {
 }
 
 /**
- * Brings the copy to a version, and returns the paths that stay as tasks have left them.
+ * Merges a version of the files into the copy. Returns the paths at which the tasks' changes were kept.
  * @param archive Is read twice.
  */
 export async function mergeInto(

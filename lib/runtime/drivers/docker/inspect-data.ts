@@ -1,4 +1,7 @@
-/** Inspects what an engine's host has under the name of a volume, or at a path. */
+/**
+ * Inspects volumes and host paths on this node: whether they exist, and which containers other than the node's own write to them.
+ * Each result has a `mark`, a fingerprint that changes if the volume or directory is deleted and created again.
+ */
 import { createHash } from 'node:crypto'
 import type { BigIntStats } from 'node:fs'
 import { opendir, stat } from 'node:fs/promises'
@@ -58,8 +61,9 @@ async function inspectVolume(engine: Engine, name: string, cluster: string, sign
 }
 
 /**
- * A label can only be set at creation, so a volume without skein's id is also known by its time. Older engines report the time
- * of the last write instead, and there the volume's directory serves. Pure.
+ * The fingerprint of a volume: a hash of its labels, plus its creation time if it lacks skein's id label, which cannot be added
+ * later. Docker 20 to 23 report the time of the last write instead, so there the fingerprint of the volume's directory is used.
+ * Pure.
  */
 export function markOf(
   { Labels, CreatedAt = '' }: Pick<Inspected, 'Labels' | 'CreatedAt'>,
@@ -74,7 +78,7 @@ export function markOf(
   return birth === undefined ? labels : `${labels} ${birth}`
 }
 
-/** File systems reuse the numbers of inodes at once. */
+/** Includes the creation time, because file systems reuse inode numbers at once. */
 function inodeMark({ ino, birthtimeNs }: BigIntStats): string {
   return `inode:${ino}-${birthtimeNs}`
 }
@@ -94,11 +98,12 @@ async function isEmptyDirectory(path: string): Promise<boolean> {
     for await (const { name } of await opendir(path)) if (!placeholders.has(name)) return false
     return true
   } catch {
-    return false // a database closes its directory to other users, and a directory that the engine has just made is open
+    // a database makes its directory unreadable, whereas one that the engine has just created is readable
+    return false
   }
 }
 
-/** False if the peer runs in a container, or the engine in a virtual machine. */
+/** Whether the peer shares the engine's file system. False if the peer runs in a container, or the engine in a virtual machine. */
 async function seesEngineFiles(engine: Engine, signal: AbortSignal): Promise<boolean> {
   const { DockerRootDir } = await engineIdentityOf(engine, signal)
   return await stat(DockerRootDir).then(

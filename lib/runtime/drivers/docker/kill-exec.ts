@@ -1,4 +1,7 @@
-/** Kills a command in a container, with its children. The engine has no request for that. */
+/**
+ * Kills a command that was started with `docker exec`, and its children. The Docker API has no call for that. The processes are
+ * recognised by an environment variable, and signalled from the host if possible, or else by a shell in the container.
+ */
 import { readFile } from 'node:fs/promises'
 import type Dockerode from 'dockerode'
 import type { Engine } from './engine.js'
@@ -34,8 +37,8 @@ while found=$(grep -ls "$1" [0-9]*/environ); [ -n "$found" ]; do
 done`
 
 /**
- * Leaves no orphans, and lets no parent run its next step on half of the input. A parent cannot collect its children without
- * running on, so it stays suspended until the container stops.
+ * Kills only the leaves of the process tree. That leaves no orphans, and lets no parent run its next step on partial input. A
+ * parent cannot reap its children without resuming, so it stays suspended until the container stops.
  */
 const suspendParents = `cd /proc
 suspend_tree() {
@@ -53,6 +56,7 @@ export interface MarkedExec {
   /** The command's `SKEIN_PROBE=VALUE`. */
   readonly setting: string
   readonly user: string | undefined
+  /** Whether data is piped to the command's stdin. */
   readonly isPiped: boolean
 }
 
@@ -98,7 +102,10 @@ export function containerKiller({ socket }: Engine, container: string): readonly
   return [process.execPath, '-e', requestScript, '--', socket, `/containers/${container}/kill`]
 }
 
-/** The variable proves that the number means the command here too. The peer may have a process namespace of its own. */
+/**
+ * Signals the process tree from the host, and returns whether it did. The peer may be in a PID namespace of its own, so it first
+ * checks by the environment variable that `pid` really is the command.
+ */
 async function killFromOutside(pid: number, firstPid: number, setting: string): Promise<boolean> {
   try {
     if (!(await readFile(`/proc/${pid}/environ`, 'latin1')).split('\0').includes(setting)) return false

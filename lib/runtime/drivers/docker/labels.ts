@@ -11,7 +11,10 @@ export const dockerLabels = {
   taskName: 'skein.task.name',
   /** The container's own name. A container made from a committed image inherits all labels, but has another name. */
   container: 'skein.container.name',
-  /** On a container that outlasts its task: its key and its slot. `task` then names its first task. */
+  /**
+   * On a container that outlasts its task (Compose mode): the key by which later tasks reuse it, and its slot. `task` then names
+   * its first task.
+   */
   key: 'skein.container.key',
   slot: 'skein.container.slot',
   /** On a container that only keeps a stopped service's volume in use: the volume's name. */
@@ -37,11 +40,11 @@ export const volumeLabel = {
   /** Tells a volume from a later one of the same name. */
   id: 'skein.volume.id',
   ...slotLabels,
-  /** The digest, on a volume that holds a read-only version of sent files. */
+  /** On a volume that holds a read-only version of files uploaded by a deploy: their digest. */
   files: 'skein.files',
   /** The anonymous volume that has the data. Containers of earlier releases have such volumes, and no label can be added to them. */
   standsFor: 'skein.slot.volume',
 } as const
 
-/** Stands for the service's name on the containers that copy data. */
+/** Used in place of a service name on the helper containers that copy volume data. */
 export const moverService = 'skein-mover'

@@ -1,4 +1,7 @@
-/** Bounds a container's log only if the engine has no bound of its own. An engine shows its default only on a created container. */
+/**
+ * Applies skein's log size limit to a container only if the engine has no default `max-size`. The engine reveals its default only
+ * on a created container, so the first container is inspected, and created again if it has no limit.
+ */
 import type Dockerode from 'dockerode'
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import type { Assigned } from '../driver.js'
@@ -14,12 +17,15 @@ export class LogBounds {
     this.#engine = engine
   }
 
-  /** The engine may have restarted with other settings. */
+  /** Clears the cached result, because the engine may have restarted with other settings. */
   forget(): void {
     this.#isEngineBounded = undefined
   }
 
-  /** Creates a container whose spec leaves the size of its `json-file` log open. Resolves with its id. */
+  /**
+   * Creates a container whose spec sets no size limit for its `json-file` log, and resolves with its id. The callback is told
+   * whether to use skein's limit (`own`) or the engine's default.
+   */
   async create(create: (bounds: 'own' | 'engine') => Promise<string>, remove: (id: string) => Promise<void>): Promise<string> {
     const attempt = async (): Promise<string | undefined> => {
       const id = await create('engine')

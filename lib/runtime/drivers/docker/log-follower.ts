@@ -1,6 +1,7 @@
 /**
- * Follows a container's log through bursts. An engine that has finished a rotated file goes on with the newest file, and silently
- * skips those in between. A new request reads all files, so the follower asks again wherever a file may have been skipped.
+ * Follows a container's log through bursts of output. When Docker has finished sending a rotated log file, it continues with the
+ * newest file and silently skips those in between. A new request reads all files, so the follower reconnects wherever a file may
+ * have been skipped. If lines may still be missing, it inserts a notice.
  */
 import { deferred } from '../../../base/async/deferred.js'
 import { missingText } from '../../../model/legacy-text/markers.js'

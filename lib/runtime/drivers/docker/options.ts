@@ -74,7 +74,7 @@ export function resolveDockerOptions(options: DockerDriverOptions): DockerSettin
     credentialHelpers: options.credentialHelpers ?? {},
     secretsDir: resolve(options.secretsDir ?? sharedMemory),
     dir: options.dir,
-    // A burst waits in the engine's files until the peer has copied it.
+    // The engine's log files must hold a burst of output until the peer has copied it.
     logBytesMax: options.logBytesMax ?? 25 * 1024 ** 2,
     endedLogBytesMax: options.logBytesMax ?? 1024 ** 2,
     logFilesMax: options.logFilesMax ?? 2,

@@ -1,8 +1,11 @@
-/** The containers that are paused for the last pass of a copy. A probe that meets a pause says nothing about health. */
+/**
+ * Pauses containers for the final pass of copying their volumes, and remembers when each was paused. A health check that
+ * overlapped a pause is no evidence about the container's health.
+ */
 import type { ContainerGuard } from './container-guard.js'
 import type { Engine } from './engine.js'
 
-/** No probe takes longer. */
+/** How long a pause is remembered. No health check takes longer. */
 const rememberedMs = 3_600_000
 
 export class PausedContainers {
@@ -15,6 +18,7 @@ export class PausedContainers {
     this.#guard = guard
   }
 
+  /** Pauses or unpauses a container. A pause is registered with the guard, which cleans up if the peer crashes. */
   async set(engine: Engine, container: string, isPaused: boolean): Promise<void> {
     for (const id of this.#endedAtMs.keys()) if (!this.wasWithin(id, rememberedMs)) this.#endedAtMs.delete(id)
     if (isPaused) this.#endedAtMs.set(container, Number.POSITIVE_INFINITY)
@@ -29,6 +33,7 @@ export class PausedContainers {
     }
   }
 
+  /** Whether the container was paused at any time in the last `ms`. */
   wasWithin(container: string, ms: number): boolean {
     return (this.#endedAtMs.get(container) ?? Number.NEGATIVE_INFINITY) >= performance.now() - ms
   }

@@ -26,14 +26,14 @@ export interface WrittenFiles {
 
 export class PayloadFiles {
   readonly #memory: string
-  /** Configs may lie on disk, so they also work on a host without a tmpfs. */
+  /** The tmpfs, or a directory on disk if the host has none. Only configs may be written to disk. */
   readonly #root: string
   readonly #prefix: string
   /** By directory, the function that stops restoring its files. */
   readonly #watches = new Map<string, () => void>()
-  /** By directory, the digest of the task that has it now. A reused container's directory is named after its first task. */
+  /** By directory, the hashed id of the task that owns it now. A reused container's directory is named after its first task. */
   readonly #heirs = new Map<string, string>()
-  /** Keeps a removal out of a directory that passes to another task. */
+  /** Prevents a directory from being removed while it is handed to another task. */
   readonly #serially = limitConcurrency(1)
 
   constructor(memory: string, node: string) {
@@ -72,7 +72,7 @@ export class PayloadFiles {
       makePrivate(dir)
       const mounts: Dockerode.MountSettings[] = []
       for (const mount of written.mounts) {
-        // Containers with the same key number their files alike.
+        // A task that reuses a container numbers its files as the container's first task did.
         const Source = join(dir, basename(mount.Source))
         await rename(mount.Source, Source)
         mounts.push({ ...mount, Source })
@@ -90,7 +90,10 @@ export class PayloadFiles {
     return dir
   }
 
-  /** A running container keeps its mounts, but the engine needs the paths for a start and for each copy. */
+  /**
+   * Restores the files if the host deletes them at a logout. A running container keeps its mounts, but the engine needs the paths
+   * for a start and for each `docker cp`.
+   */
   #watched(dir: string, mounts: WrittenFiles['mounts']): WrittenFiles {
     const files = mounts.map(({ Source }) => Source)
     this.#watches.set(

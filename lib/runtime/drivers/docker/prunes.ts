@@ -1,4 +1,7 @@
-/** `docker system prune` removes a container that has not started yet, and with it possibly its networks and its image. */
+/**
+ * Retries the start of a container after a concurrent `docker system prune`. A prune removes a container that has not started
+ * yet, and possibly its networks and its image too.
+ */
 import type Dockerode from 'dockerode'
 import { SkeinError } from '../../../base/errors.js'
 import { retry } from '../../../base/retry.js'

@@ -1,6 +1,9 @@
 /**
- * The sent files of one node's containers. Each read-only version has a volume, which goes with its last task. Each copy that tasks
- * may write has a volume too, which stays. A container mounts the file or directory inside the volume by its path on the host.
+ * Mounts sent files, the local files that a deploy uploads, into one node's containers. They are unpacked into Docker volumes,
+ * and bind-mounted by their host path inside the volume.
+ *
+ * A read-only version has a volume that is removed with its last task. A "copy" is a volume that tasks may write to. It is kept,
+ * new versions are merged into it, and it is checked for data written by tasks, which is reported to the leader.
  */
 import { randomUUID } from 'node:crypto'
 import { createReadStream } from 'node:fs'
@@ -30,7 +33,7 @@ interface Use {
   readonly image: string
   readonly mount: FilesMount
   readonly volume: string
-  /** Where the task's container has the whole volume. That keeps `docker volume prune` away from it. */
+  /** Where the task's container also mounts the whole volume, which protects it from `docker volume prune`. */
   readonly at: string | undefined
   /** Set when the task starts. */
   container?: string
@@ -46,7 +49,10 @@ interface Volume {
 }
 
 const volumesAt = '/.skein-files'
-/** Peers that share an engine take turns. A container that is older than this was left by a peer that died. */
+/**
+ * How to wait for another peer on the same engine that has a volume open. A helper container older than `maxMs` was left by a
+ * peer that crashed.
+ */
 const otherPeerWait = { pollMs: 200, maxMs: 600_000 }
 
 export class SentFiles {
@@ -59,7 +65,10 @@ export class SentFiles {
     this.#parts = parts
   }
 
-  /** Fills the volumes that are new. A copy that exists changes only in `beforeStart`, because its last task may still write it. */
+  /**
+   * Returns the task's mounts, after filling any new volumes. An existing copy is updated only in `beforeStart`, because the
+   * previous task may still be writing to it.
+   */
   async mountsOf(task: Assigned, image: string, signal: AbortSignal): Promise<Pick<EngineMounts, 'Mounts' | 'Binds'>> {
     const own = task.spec.mounts?.find((mount) => mount.type === 'volume' && isFilesVolume(mount.source ?? ''))
     if (own !== undefined) throw new Error(`the volume at ${own.target} holds sent files, and cannot be mounted by its name`)
@@ -125,7 +134,7 @@ export class SentFiles {
     for (const { watch } of this.#volumes.values()) watch?.abort()
   }
 
-  /** One after the other, so that an older check never overwrites a newer one. */
+  /** Sends reports one at a time, so that an older check never overwrites a newer one. */
   #report(task: Assigned, report: FilesReport): Promise<boolean> {
     return this.#inOrder(async () => (await this.#parts.reportFiles?.(task.id, report)) ?? false)
   }
@@ -135,7 +144,7 @@ export class SentFiles {
     this.#watch(use)
   }
 
-  /** Begins the checks of a copy anew, through a task that may write it. */
+  /** Restarts the checks for data in a copy, using a started task that may write to it. */
   #watch(changed: Use): void {
     const volume = this.#volume(changed)
     volume.watch?.abort()
@@ -209,7 +218,7 @@ export class SentFiles {
     }
     try {
       await volume.serially(async () => {
-        // What this peer remembers holds only while a container keeps the volume from being removed or replaced.
+        // The cached digest is valid only while a container keeps the volume from being removed or replaced.
         if (!(isHeld() && volume.digest === (digest ?? volume.digest))) await this.#opened(use, merge, signal)
       })
     } catch (cause) {
@@ -218,7 +227,10 @@ export class SentFiles {
     }
   }
 
-  /** Runs `work` with a container that has the volume and never starts. Its name keeps other peers of this engine out. */
+  /**
+   * Runs `work` with a helper container that mounts the volume and never starts. Its fixed name acts as a lock against other
+   * peers on this engine.
+   */
   async #opened(use: Use, work: (location: CopyLocation) => Promise<void>, signal?: AbortSignal): Promise<void> {
     const { engine, node } = this.#parts
     const name = `${use.volume}-open`
@@ -260,7 +272,7 @@ export class SentFiles {
     return { Type: 'volume', Source: volume, Target: at, VolumeOptions }
   }
 
-  /** Undefined unless the last task that uses a copy has ended. */
+  /** Checks whether tasks have changed a copy, once its last task has ended. Otherwise resolves with undefined. */
   async #lastCheck(use: Use, container: string): Promise<FilesReport | undefined> {
     const [{ uses }, { copy }] = [this.#volume(use), use.mount]
     if (copy === undefined || uses.size > 0) return undefined

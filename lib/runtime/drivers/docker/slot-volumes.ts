@@ -1,7 +1,10 @@
 /**
- * An image's own VOLUME belongs to the slot, and passes to the slot's next container on this engine. The volumes are found by
- * their labels, so they outlast the peer. From level 8 the leader chooses them, and the anonymous volumes too, and retires them.
- * Otherwise the node chooses, and the leader removes them with the slot.
+ * Keeps the data at an image's VOLUME paths when a container is replaced. Such a volume belongs to the slot (a replica, such as
+ * `web.2`), and passes to the slot's next container on this engine. Volumes are found by their labels, so they survive a restart
+ * of the peer.
+ *
+ * From feature level 8, the leader chooses and retires these volumes, and anonymous ones too. Below it, the node chooses, and the
+ * leader removes them with the slot.
  */
 
 import type Dockerode from 'dockerode'
@@ -20,7 +23,7 @@ export interface AttachedVolume {
   readonly path: string
   /** The volume that has the labels. */
   readonly name: string
-  /** The volume that has the data. */
+  /** The volume that has the data. It differs from `name` for an adopted anonymous volume, to which no labels can be added. */
   readonly source: string
   readonly labels: Readonly<Record<string, string>>
 }
@@ -35,7 +38,8 @@ export interface SlotOwner extends Scoped {
 type Running = Pick<Dockerode.ContainerInfo, 'Mounts'>
 
 /**
- * Picks the slot's volume for each path, or names a new one. A task that starts beside its predecessor gets new volumes. Pure.
+ * Picks the slot's volume for each path, or names a new one. A task that starts while its predecessor keeps running gets new
+ * volumes. Pure.
  * @param running The containers that are meant to run.
  */
 export function chooseVolumes(
@@ -64,13 +68,16 @@ function newVolume(task: string, owner: SlotOwner, path: string): AttachedVolume
   return namedVolume(newVolumeName(owner, task, path), owner, path)
 }
 
-/** The labels count only if the volume has to be created. */
+/** Describes a slot's volume with a given name. The labels apply only if the volume has to be created. */
 export function namedVolume(name: string, { cluster, node, slot, ...owner }: SlotOwner, path: string): AttachedVolume {
   const labels = { [volumeLabel.cluster]: cluster, [dockerLabels.node]: node, [volumeLabel.slot]: slot, [volumeLabel.path]: path }
   return { path, name, source: name, labels: { ...labels, ...namespaceLabels(owner) } }
 }
 
-/** The running containers, without the movers. A mover that copies a slot's volume does not take it from the slot's next task. */
+/**
+ * The running containers, except movers: the helper containers that copy volumes. A mover does not keep a volume from the slot's
+ * next task.
+ */
 export async function possibleUsers(engine: Engine, signal?: AbortSignal): Promise<readonly Dockerode.ContainerInfo[]> {
   const running = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { signal })
   return running.filter(({ Labels }) => !Labels?.[dockerLabels.task]?.startsWith(moverService))
@@ -127,7 +134,10 @@ export async function adoptVolumes(
   return attached
 }
 
-/** After a start-first exchange, the slot keeps the volumes of the container that still runs. */
+/**
+ * After a start-first update, removes the volumes in `attached` that a running container of the same slot has replaced with its
+ * own.
+ */
 export async function dropSuperseded(engine: Engine, attached: readonly AttachedVolume[]): Promise<void> {
   const running = await possibleUsers(engine)
   const all = (await readVolumes(engine, [volumeLabel.slot])).map(attachedVolumeOf)
@@ -171,7 +181,7 @@ export async function findSlotVolumes(
     const [{ Labels, CreatedAt = '' }, { name, source, path }] = [volume, attachedVolumeOf(volume)]
     const [, service, number] = /^(\w{1,64})\.(\d{1,9})$/.exec(Labels[volumeLabel.slot] ?? '') ?? []
     if (service === undefined || (name !== source && !isAnonymous(source))) continue
-    // The labels of an anonymous volume are on a second one, which goes once the data has gone.
+    // An anonymous volume's labels are on a placeholder volume, which is removed once the data volume is gone.
     if (name !== source && (await findVolume(engine, source)) === undefined) await removeVolume(engine, name, signal)
     else
       found.push({

@@ -48,6 +48,7 @@ export function contextSocket(env: Readonly<Record<string, string | undefined>>)
   }
 }
 
+/** Whether `skein docker-socket` serves this socket, which it marks with a fixed modification time. */
 function isOwn(path: string): boolean {
   try {
     return statSync(path).mtimeMs === ownSocketMtime * 1000

@@ -1,4 +1,8 @@
-/** The volumes and paths of one node's containers: waits until the leader admits them, and keeps two containers off one volume. */
+/**
+ * Prepares the volume and bind mounts of one node's containers. A task that may have data first waits for admission: the leader
+ * checks that it may use that data on this node. Volumes at an image's VOLUME paths belong to the task's slot, and a container
+ * starts only when no other runs with them.
+ */
 
 import { randomUUID } from 'node:crypto'
 import { posix } from 'node:path'
@@ -36,13 +40,13 @@ export interface TaskDataParts {
   readonly node: string
   readonly logger: Logger
   host(): EngineStoreHost
-  /** False for the task of a leftover, which is about to be stopped. */
+  /** False if the task's container is a leftover: no longer wanted on this node, and about to be stopped. */
   isWanted(task: string): boolean
-  /** The last task of a retained container, by its name. Its label names the first. */
+  /** The latest task of a reused container, by the container's name. Its label names the first task. */
   lastTaskOf(container: string): string | undefined
 }
 
-/** A waiting task asks again after a pause that doubles. A longer limit delays the start after the fix. */
+/** Exponential backoff between admission requests. A higher maximum delays the start once the obstacle is fixed. */
 const retryBackoff = { firstMs: 250, maxMs: 2_000 }
 const predecessorPollMs = 250
 
@@ -103,7 +107,10 @@ export class TaskData {
     if ([...attached, ...labelled].some(({ source }) => !named.has(source))) this.#withAnonymous.add(task.id)
   }
 
-  /** Answers the leader, which from now on decides about all these volumes. @param slot `SERVICE.SLOT`. Default: all. */
+  /**
+   * Lists slot volumes for the leader, which manages all of them from now on.
+   * @param slot `SERVICE.SLOT`. Default: all.
+   */
   async find(slot: string | undefined, signal: AbortSignal): Promise<readonly FoundVolume[]> {
     const { engine, host } = this.#parts
     this.#isRecorded = true
@@ -146,7 +153,7 @@ export class TaskData {
     if (attached !== undefined && !this.#isRecorded) await dropSuperseded(this.#parts.engine, attached)
   }
 
-  /** For a peer without a directory, whose node never returns. */
+  /** Removes all of this node's slot volumes. For a peer without a data directory, whose node never returns. */
   async removeAll(): Promise<void> {
     const { engine, node } = this.#parts
     if (!this.#hasAttached) return
@@ -154,7 +161,7 @@ export class TaskData {
       await removeVolume(engine, Name)
   }
 
-  /** For the paths that the leader has left to the node. */
+  /** Chooses volumes for the paths for which the leader has named none. */
   async #choose(
     task: Assigned,
     owner: SlotOwner,
@@ -177,7 +184,7 @@ export class TaskData {
         rejection = admission.refusal
       } catch (error) {
         logger.debug({ task: task.id, why: messageOf(error) }, "the leader could not check a task's data")
-        // A missing leader is waited for. A lost engine throws here, so that the task can go to another node.
+        // An unreachable leader is retried. An unreachable engine throws here, so that the task can move to another node.
         await this.#running(signal)
       }
       if (rejection !== undefined) throw new SkeinError('ERR_SKEIN_TASK_REJECTED', rejection, { task: task.id })
@@ -209,12 +216,16 @@ export class TaskData {
   }
 }
 
+/** Whether the mount may have a binding: the cluster's record of which node has its data. */
 function mayBeBound(mount: Mount): boolean {
   if (mount.type === 'files') return mount.copy !== undefined
   return mount.type === 'volume' ? mount.source !== undefined : mount.type === 'bind' && mount.createSource === true
 }
 
-/** The leader gives the task its anonymous volumes, and names the host paths that it has left on another node. */
+/**
+ * Whether the mount needs admission. The leader also assigns anonymous volumes, and reports the host paths that a task has left
+ * on another node.
+ */
 function mayHoldData(mount: Mount): boolean {
   return mayBeBound(mount) || isAnonymousMount(mount) || (mount.type === 'bind' && !mount.readOnly && !isSystemPath(mount.source))
 }

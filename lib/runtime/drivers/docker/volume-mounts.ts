@@ -24,7 +24,7 @@ export interface MountContext extends Scoped {
   readonly cluster: string
   /** Marks the volumes that this container creates. */
   readonly volumeId: string
-  /** Paths that have data. If one has vanished since the check, the engine must fail rather than create it. */
+  /** Host paths in which the leader's check found data. If one has vanished since, the engine must fail rather than create it. */
   readonly existing: readonly string[]
 }
 
@@ -61,7 +61,7 @@ function longForm(mount: Exclude<Mount, FilesMount>, { cluster, volumeId, ...own
       return { ...common, TmpfsOptions: { SizeBytes: mount.sizeBytes ?? 0, Mode: mount.mode ?? 0 } }
     case 'volume': {
       const { source = '', noCopy = false, labels, driver = '', driverOptions = {} } = mount
-      // With skein's own labels, a tenant's volume could pass for the slot volume of another service.
+      // A tenant may not set `skein.` labels, with which its volume could pose as that of another service's replica.
       const customLabels = Object.entries(labels ?? {}).filter(
         ([key]) => owner.namespace === undefined || !key.startsWith('skein.'),
       )
@@ -79,7 +79,10 @@ function longForm(mount: Exclude<Mount, FilesMount>, { cluster, volumeId, ...own
   }
 }
 
-/** Leaves out anonymous volumes, those of images, and driver options, which may hold passwords. */
+/**
+ * Lists the named volumes. Omits anonymous volumes, those for an image's VOLUME paths, and driver options, which may hold
+ * passwords.
+ */
 export async function listVolumes(engine: Engine, cluster: string, signal: AbortSignal): Promise<readonly EngineVolume[]> {
   const [volumes, { ID }] = await Promise.all([readVolumes(engine, [], signal), engineIdentityOf(engine, signal)])
   return volumes
@@ -120,7 +123,8 @@ export async function removeVolume(engine: Engine, name: string, signal?: AbortS
   try {
     const found = await findVolume(engine, name, signal)
     const other = found?.Labels?.[volumeLabel.standsFor] ?? ''
-    // The labels of an adopted anonymous volume are on a second one. Either name removes both, the data first.
+    // Labels cannot be added to an existing anonymous volume, so skein keeps them on a placeholder volume. Either name removes
+    // both, the data first.
     const labelled = isAnonymous(name) ? await readVolumes(engine, [`${volumeLabel.standsFor}=${name}`], signal) : []
     for (const each of [...(isAnonymous(other) ? [other] : []), name, ...labelled.map(({ Name }) => Name)])
       await deleteVolume(engine, each, signal)
@@ -140,7 +144,10 @@ export async function removeContainer(engine: Engine, id: string, how: { readonl
   }
 }
 
-/** A holder guards the volume against other tools only. */
+/**
+ * If the volume is in use, removes its holders and tries again. A holder is a never-started container that only protects the
+ * volume from other tools, such as `docker volume prune`.
+ */
 async function deleteVolume(engine: Engine, name: string, signal: AbortSignal | undefined): Promise<void> {
   const remove = (path: string) => engine.call('DELETE', path, { signal }).catch(ignoreStatuses(404))
   const path = `/volumes/${encodeURIComponent(name)}`

@@ -169,7 +169,7 @@ class InlineUnit implements Unit {
 
   #write(stream: UnitLogLine['stream'], text: string): void {
     const splitter = new LineSplitter()
-    // A function cannot be made to wait. The log is in memory, and has the line at once.
+    // `log()` is synchronous, so there is no backpressure. The log is in memory, and has the line at once.
     void this.#log.append(stream, splitter.push(Buffer.from(`${text}\n`)))
   }
 

@@ -1,4 +1,7 @@
-/** A client of the Kubernetes API, for one namespace and with a pod's account. */
+/**
+ * A minimal client for the Kubernetes API. It works in one Kubernetes namespace, and authenticates with the service account of
+ * the peer's pod.
+ */
 import { once, setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
@@ -51,7 +54,7 @@ export function isDuplicate(error: unknown): boolean {
   return statusOf(error) === 409 && messageOf(error).endsWith('already exists')
 }
 
-/** The pause before a retry. The bound is how long the driver may overlook that an outage has ended. */
+/** The delay before a retry. Its maximum bounds how late the driver notices that an outage has ended. */
 export function retryMs(attempt: number, error: unknown): number {
   const requestedMs = error instanceof KubernetesApiError ? Math.min(error.retryAfterMs, 60_000) : 0
   return requestedMs + backoffMs(attempt, { firstMs: 200, maxMs: 5_000 }, Math.random)
@@ -61,7 +64,10 @@ export function retryMs(attempt: number, error: unknown): number {
 const responseTimeoutMs = 35_000
 /** More requests at once each cost a TLS handshake, and only queue in the API server. */
 const callsAtOnceMax = 8
-/** A server that has just started denies every right until it has read the Roles. For this long, a denial counts as passing. */
+/**
+ * An API server that has just started denies everything until it has read the Roles. For this long after an outage, a 403 counts
+ * as transient.
+ */
 const startingMs = 30_000
 
 export class KubernetesApi {
@@ -92,7 +98,10 @@ export class KubernetesApi {
     })
   }
 
-  /** Repeats a call while its failure may pass. After an abort it throws the last failure, but first awaits a call under way. */
+  /**
+   * Retries a call while its failures are transient. After an abort it throws the last failure, but first awaits a call in
+   * flight.
+   */
   async insist<T>(
     method: string,
     path: string,

@@ -1,4 +1,8 @@
-/** Keeps a PodDisruptionBudget for each service with `minRunning`, its label on the pods that count, and one for their peer. */
+/**
+ * Makes `kubectl drain` respect a service's `minRunning`. Each such service gets a PodDisruptionBudget, which selects its serving
+ * pods (running and healthy) by a label. While such pods exist, the peer's own pod gets a budget too, because they only last as
+ * long as it does.
+ */
 import { messageOf } from '../../../base/errors.js'
 import { isPassing, type KubernetesApi, retryMs, statusOf } from './api.js'
 import { uniqueName } from './pod-names.js'
@@ -53,13 +57,16 @@ export class DisruptionBudgets {
 
   #update(): void {
     const isPeerNeeded = [...this.#served.values()].some((service) => this.#desired.has(service))
-    // Budgets are written whenever the map is another object.
+    // A new map object makes `#work` write the budgets again.
     if (isPeerNeeded !== this.#isPeerNeeded) this.#desired = new Map(this.#desired)
     this.#isPeerNeeded = isPeerNeeded
     void this.#work()
   }
 
-  /** Even a refused write is repeated, so that a right takes effect as soon as an operator grants it. */
+  /**
+   * Writes budgets and labels until none are outstanding. Even a denied write is retried, so that a permission takes effect as
+   * soon as an operator grants it.
+   */
   async #work(): Promise<void> {
     if (this.#isWorking) return
     this.#isWorking = true
@@ -93,7 +100,7 @@ export class DisruptionBudgets {
       query: { fieldManager: `skein-${peer.uid}`, force: 'true' },
     }
     for (const body of budgets) await this.#api.call('PATCH', `${resource}/${body.metadata.name}`, { ...apply, body })
-    // Without budgets, the account needs no right to them.
+    // If no budgets are wanted, the service account needs no permission for them.
     const listed = await this.#api.call<Listed>('GET', resource, { group }).catch(ignoring(desired.size === 0 ? [403, 404] : []))
     for (const { name, ownerReferences = [] } of listed?.items.map(({ metadata }) => metadata) ?? [])
       if (ownerReferences.some(({ uid }) => uid === peer.uid) && !budgets.some(({ metadata }) => metadata.name === name))

@@ -31,7 +31,8 @@ export async function execIn(
   signal.throwIfAborted()
   const flags = { container, stdin: `${!!(input ?? terminal)}`, stdout: 'true', stderr: `${!terminal}`, tty: `${!!terminal}` }
   const commandParams = wrapped(command, options).map((word): [string, string] => ['command', word])
-  // The API server accepts version 5 before it dials the kubelet. With version 4, an open socket has reached the pod's node.
+  // Health checks use version 4, with which an open socket has reached the pod's node. The API server accepts version 5 before it
+  // connects to the kubelet.
   const offered = isProbe ? protocols.slice(1) : protocols
   onDelay?.(`the API server or the kubelet of ${pod} does not respond in time`)
   const socket = api.socket(`pods/${pod}/exec`, offered, { query: [...Object.entries(flags), ...commandParams] })

@@ -1,4 +1,7 @@
-/** Tables that say, for each field of a type, whether Kubernetes has a counterpart. A field without a row does not compile. */
+/**
+ * Finds the settings of a service spec that cannot be translated to Kubernetes, called gaps. A `FieldMapping` table states for
+ * each field whether it has a counterpart. A table that lacks a field does not compile.
+ */
 
 import type { FieldNames, NestedObjects, ValueOf } from '../../../model/spec/spec-field.js'
 

@@ -1,5 +1,6 @@
 /**
- * drivers/kubernetes: runs tasks as pods, from a peer that is a pod itself.
+ * The Kubernetes driver runs skein's tasks as pods, which Kubernetes places on its own nodes. The peer must run as a pod itself,
+ * because it uses that pod's service account.
  * Preview: see docs/reference/stability.md.
  *
  * May import: base, model, drivers. Must never know: the cluster, sessions, why a task exists.

@@ -58,7 +58,10 @@ export function kubernetesDriver(options: KubernetesDriverOptions): RuntimeDrive
 
 /** A peer that starts during an outage of the API server waits this long. Then its tasks are replaced, and their pods deleted later. */
 const recoverMs = 20_000
-/** Without these settings a pod would have more rights than its spec asks for. Other gaps get a warning. */
+/**
+ * Unsupported settings that reject the task, because ignoring them would give the pod more privileges than its spec asks for.
+ * Other unsupported settings only cause a warning.
+ */
 const rejections: Readonly<Record<string, string>> = {
   'task.container.user': 'Kubernetes does not accept user names; write the user as uid or uid:gid',
   'task.container.networkMode': 'every pod has a network; leave out the mode, and deny the traffic with a NetworkPolicy',
@@ -67,7 +70,7 @@ const strict = { fieldValidation: 'Strict' }
 
 type Concern = 'watch' | 'delete' | 'budgets'
 
-/** The pods of one start of one peer. */
+/** Creates, watches and deletes one peer's pods, until the peer stops. Each task has a unit, the agent's handle on its pod. */
 class Pods {
   readonly budgets: DisruptionBudgets
   readonly #settings: KubernetesSettings
@@ -79,7 +82,7 @@ class Pods {
   readonly #owner = deferred<string>()
   /** The units that have not ended, by the names of their pods. */
   readonly #units = new Map<string, PodUnit>()
-  /** The pods that have no unit. They are deleted, once `recover` has taken its own. */
+  /** The pods that have no unit. They are deleted once `recover` has adopted those of known tasks. */
   readonly #strays = new Map<string, LivePod>()
   readonly #sweeping = new Set<string>()
   readonly #firstList = deferred()
@@ -105,7 +108,10 @@ class Pods {
     return { ...(trouble && { trouble }), ...(warning && { warning }) }
   }
 
-  /** Only the watch shows the end of a pod. It stays open while the API server hangs, so the server is asked too. */
+  /**
+   * Checks that the driver would notice a pod's exit, which only the watch reports. A watch stays open while the API server
+   * hangs, so this also sends a request.
+   */
   async ping(signal: AbortSignal): Promise<void> {
     // The request bypasses the queue of `call`, where a large deploy would delay it.
     const response = await this.#api.open('GET', `pods/${this.#settings.pod}`, { signal })
@@ -252,7 +258,10 @@ class Pods {
     }
   }
 
-  /** Even a refused deletion is repeated, because the pod runs until an operator grants the right. */
+  /**
+   * Even a denied deletion is retried, because the pod keeps running until an operator grants the permission. Resolves with false
+   * if the pod was already gone, or the driver closes.
+   */
   async #delete(name: string, gracePeriodSeconds: number | undefined): Promise<boolean> {
     for (let attempt = 0; ; attempt++) {
       try {

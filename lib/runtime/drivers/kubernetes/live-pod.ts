@@ -1,4 +1,4 @@
-/** Reads what the API server reports about a task's pod. Pure. */
+/** Derives a task's state from the status that the Kubernetes API server reports for its pod. Pure. */
 
 import { driverPhrases } from '../../../model/legacy-text/tasks.js'
 import type { UnitEnd } from '../driver.js'
@@ -61,14 +61,17 @@ export function stateOf({ status = {} }: LivePod, container: string): PodState {
     }
   }
   if (running !== undefined && status.podIP !== undefined) return { is: 'running' }
-  // A node limits its own pulls a second, which many new replicas exceed.
+  // The kubelet rate-limits image pulls, and many new replicas exceed that limit. Such a failure is only temporary.
   if (waiting && hopeless.test(waiting.reason ?? '') && !waiting.message?.includes('QPS exceeded'))
     return { is: 'refused', why: describePodReason(waiting) }
   const cause = status.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False') ?? waiting
   return { is: 'waiting', why: cause?.message === undefined ? undefined : describePodReason(cause) }
 }
 
-/** Why Kubernetes deletes the pod for a drain, a preemption or a lost node. The kubelet's own evictions may be the task's fault. */
+/**
+ * The reason, if Kubernetes is deleting the pod for a drain, a preemption or a lost node. The kubelet's own evictions are
+ * excluded, because they may be the task's fault.
+ */
 export function evictionOf({ status = {} }: LivePod): string | undefined {
   const disruption = disruptionOf(status)
   return disruption && disruption.reason !== 'TerminationByKubelet' ? describePodReason(disruption) : undefined

@@ -25,7 +25,7 @@ export async function copyLog(
   onRequest: () => void,
 ) {
   let lastNanos = 0n
-  // An earlier peer has kept only milliseconds.
+  // Resume after the last line that was copied before the peer restarted. Its stored time has only millisecond precision.
   for await (const { at } of taskLog.read({ tail: 1 })) lastNanos = BigInt(at.getTime() + 1) * 1_000_000n - 1n
   let [isExplained, lastTries] = [false, 0]
 

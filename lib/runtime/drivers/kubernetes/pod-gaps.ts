@@ -1,4 +1,7 @@
-/** What `podSpecOf` cannot translate. Every field of a task has a row here. */
+/**
+ * Lists the task settings that cannot be translated to a Kubernetes pod, called gaps. Every field of a task has a row: `true` if
+ * it is supported, a string with the reason if it never is, or a function that returns a reason for unsupported values.
+ */
 
 import type { PayloadRef } from '../../../model/data/payload.js'
 import { gpuKind } from '../../../model/nodes/generic.js'
@@ -72,7 +75,10 @@ const container: FieldMapping<ContainerSettings> = {
 const owner = (id: number) => id !== 0 && 'the file belongs to root, and all users of the pod may read it'
 const payload: FieldMapping<PayloadRef> = { id: true, target: true, uid: owner, gid: owner, mode: true }
 
-/** The driver declares that it lacks these fields, or the agent carries them out. The export translates them itself. */
+/**
+ * Fields without a row. The Kubernetes driver declares them unsupported, or the node's agent handles them. The export to
+ * Kubernetes manifests translates them itself.
+ */
 export type LeftToCaller = 'mounts' | 'health' | 'ready' | 'networks' | 'localImage' | 'files' | 'selfFenceAfterMs' | 'options'
 
 const task: FieldMapping<Omit<ResolvedTask, LeftToCaller>> = {

@@ -50,8 +50,8 @@ export function shortDigest(text: string): string {
 }
 
 /**
- * Kubernetes turns `$$` into `$` and expands `$(NAME)` in commands and variables. This doubles each `$` that it would touch. A `$`
- * before `{{` is doubled too, because the export replaces a template with `$(NAME)`.
+ * Kubernetes turns `$$` into `$` and expands `$(NAME)` in commands and variables. This doubles each `$` that it would touch. A
+ * `$` before `{{` is doubled too, because the export to Kubernetes manifests replaces a `{{...}}` template with `$(NAME)`.
  */
 export function escapeDollars(text: string): string {
   return text.replace(/\$(?=[$(]|\{\{)|(?<=\$)\$/g, '$$$$')

@@ -41,7 +41,7 @@ export function containerSecurity(container: ContainerSettings): object | undefi
   return unlessEmpty({
     runAsUser: numericId(user),
     runAsGroup: numericId(group),
-    // The Pod Security level `restricted` demands this field, even beside a user that is not root.
+    // The Pod Security level `restricted` requires this field, even if `runAsUser` is not root.
     runAsNonRoot: Boolean(numericId(user)) || undefined,
     readOnlyRootFilesystem: container.readOnly || undefined,
     capabilities: unlessEmpty({ add: capabilities(container.capAdd), drop: capabilities(container.capDrop) }),

@@ -1,6 +1,6 @@
 /**
- * The one mapping from a task to a pod, which the driver and the export share. Pure. `pod-gaps` names what the pod lacks. Mounts,
- * probes and the restart policy are left to the caller.
+ * Translates a task's spec to a pod spec, for both the Kubernetes driver and the export to Kubernetes manifests. Mounts, probes
+ * and the restart policy are left to the caller, and `pod-gaps.ts` lists the settings that cannot be translated. Pure.
  */
 
 import { isIP } from 'node:net'
@@ -22,7 +22,7 @@ import {
 import { containerSecurity, podSecurity } from './pod-security.js'
 import type { EnvVar, PodContainer, PodSpec, PodVolume, PodVolumeMount } from './pod-types.js'
 
-/** The key of a Secret or a ConfigMap that holds a payload. */
+/** The Secret or ConfigMap key that holds a payload: one of the task's secrets or configs. */
 export interface PayloadLocation {
   readonly kind: 'Secret' | 'ConfigMap'
   readonly name: string

@@ -1,4 +1,4 @@
-/** Explains the API server's rejections for a user who has written a task, and no pod. Pure. */
+/** Rewords the Kubernetes API server's 403 errors for a user who wrote a skein task rather than a pod spec. Pure. */
 
 const hints: readonly (readonly [form: RegExp, hint: string])[] = [
   [/ cannot \w+ resource /, "add this right to the Role of the peer's account"],
@@ -7,7 +7,7 @@ const hints: readonly (readonly [form: RegExp, hint: string])[] = [
   [/but request is 0\b|no request is specified or request is 0|must specify requests\./, 'give the task a reservation'],
 ]
 
-/** The reason of a 403, with a hint. A task keeps only the start of a long reason, so this leaves out what does not help. */
+/** The reason for a 403, with a hint. A task's error message is truncated, so unhelpful parts are removed. */
 export function explainDenial(message: string): string {
   const fullText = message.replace(/^\S+ (?:"[^"]*" )?is forbidden: /, '')
   // Pod Security adds to each violation the fields of the pod that would fix it.

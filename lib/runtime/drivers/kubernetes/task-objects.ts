@@ -5,7 +5,10 @@ import { podSpecOf } from './pod.js'
 import { annotationsOf, bytesQuantity, plainName, shortDigest, uniqueName } from './pod-names.js'
 import { peerLabel } from './watch.js'
 
-/** Names the service of a pod that passes its checks. Kubernetes does not run those, and takes every running pod for ready. */
+/**
+ * The label by which a PodDisruptionBudget selects a service's healthy pods. skein runs the health checks itself, so Kubernetes
+ * considers every running pod ready.
+ */
 export const servingLabel = 'skein.serving'
 
 export interface OwnerRef {
@@ -63,7 +66,10 @@ export function budgetOf(service: string, minAvailable: number, peer: OwnerRef) 
   }
 }
 
-/** Holds back the eviction of a peer's pod, which ends all its tasks at once. That pod's serving label has its own uid. */
+/**
+ * A budget that blocks the eviction of the peer's own pod, which would end all its tasks at once. That pod's serving label holds
+ * its own uid.
+ */
 export function peerBudgetOf(peer: OwnerRef): ReturnType<typeof budgetOf> {
   const budget = budgetOf(peer.uid, 1, peer)
   return { ...budget, metadata: { ...budget.metadata, name: `skein.${peer.name}` } }

@@ -1,4 +1,7 @@
-/** One task's pod, from its creation to its deletion. An ended pod is deleted at once, and only its log stays. */
+/**
+ * The Kubernetes driver's handle (unit) on one task's pod, from its creation to its deletion. The driver's watch reports the
+ * pod's changes through `see` and `gone`. A pod that has ended is deleted at once, and only the node's copy of its log stays.
+ */
 
 import { whenAborted } from '../../../base/async/abort.js'
 import { deferred } from '../../../base/async/deferred.js'
@@ -35,7 +38,10 @@ export interface PodParts {
 const cleanupMs = 30_000
 /** A pod that stays this long past its grace period is on a lost node, where no kubelet confirms its end. */
 const lostAfterMs = 30_000
-/** Only events tell why a container is not created. Most pods run before the first poll. */
+/**
+ * The first interval for polling a waiting pod's events, which alone tell why a container is not created. Most pods run before
+ * the first poll.
+ */
 const eventsMs = 5_000
 const unstarted: UnitEnd = { code: killedCode, why: legacyTaskText({ code: 'never-started' }) }
 
@@ -91,7 +97,7 @@ export class PodUnit implements Unit {
     if (failure !== undefined) throw new Error(failure.why ?? 'its pod ended before it ran')
   }
 
-  /** Takes the pod as the watch or a list reports it. */
+  /** Updates the unit from the pod's latest state, as the watch or a list reports it. */
   see(pod: LivePod): void {
     if (this.#exited.signal.aborted) return
     this.isCreated = true

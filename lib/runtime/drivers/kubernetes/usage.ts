@@ -11,9 +11,12 @@ interface PodMetrics {
   readonly containers: readonly { readonly name: string; readonly usage: { readonly cpu: string; readonly memory: string } }[]
 }
 
-/** metrics-server renews its values every 15 s. */
+/** How long the list of metrics is cached. metrics-server refreshes its values every 15 s. */
 const listMs = 5_000
-/** A command costs the pod's node tens of milliseconds. At this pace, 20 pods are each measured every 20 s. */
+/**
+ * The pause between two cgroup reads, because each exec costs the pod's node tens of milliseconds. At this pace, 20 pods are each
+ * measured every 20 s.
+ */
 const paceMs = 1_000
 /** Of cgroups version 2, and of version 1. */
 const cgroupFiles = 'cpu.stat memory.current memory.stat cpuacct/cpuacct.usage memory/memory.usage_in_bytes memory/memory.stat'
@@ -36,7 +39,7 @@ export class PodMeter {
     this.#owner = owner
   }
 
-  /** Returns the `usage` of one container. */
+  /** Returns a function that reads one container's CPU and memory counters. */
   of(where: PodContainerRef, exited: AbortSignal): () => Promise<UnitUsage | undefined> {
     let [cpuSeconds, atMs, hasGrep] = [0, performance.now(), true]
     return async () => {

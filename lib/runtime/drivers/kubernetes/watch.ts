@@ -1,15 +1,15 @@
-/** The one watch on all pods of a peer. */
+/** Follows all task pods of one peer with a single Kubernetes list-and-watch loop, which lists again after any failure. */
 import { createInterface } from 'node:readline'
 import { messageOf } from '../../../base/errors.js'
 import { type KubernetesApi, retryMs, statusOf } from './api.js'
 import type { LivePod } from './live-pod.js'
 
-/** Its value is the uid of the peer's pod. */
+/** The label on a peer's task pods. Its value is the uid of the peer's own pod. */
 export const peerLabel = 'skein.peer'
 
 export interface PodWatcher {
   foundOwner(uid: string): void
-  /** Called before a list is requested. The result is called with the list. */
+  /** Called before the pods are listed. Returns the function that receives the list. */
   listing(): (pods: readonly LivePod[]) => void
   changed(pod: LivePod, isGone: boolean): void
   /** Called with undefined when the watch works. */
@@ -65,7 +65,8 @@ async function follow(api: KubernetesApi, labelSelector: string, from: string, w
     }
     return version
   } catch {
-    return undefined // the connection broke; the next request shows whether the server is away
+    // the connection broke; the next request shows whether the server is down
+    return undefined
   } finally {
     response.destroy()
   }

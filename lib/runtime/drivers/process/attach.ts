@@ -1,4 +1,4 @@
-/** Connects a caller to a task's first process. */
+/** Connects an attached caller to the stdin, stdout and stderr of a process task, as `docker attach` does for a container. */
 import type { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { UnitStreams } from '../driver.js'
@@ -30,7 +30,7 @@ async function* chunksOf(source: Readable | null): AsyncGenerator<Uint8Array, vo
   try {
     yield* source ?? []
   } catch (error) {
-    // The unit closes a pipe that a stray process still holds after the exit.
+    // After the exit, the driver closes any pipe that a stray process still holds open.
     if ((error as NodeJS.ErrnoException).code !== 'ERR_STREAM_PREMATURE_CLOSE') throw error
   }
 }

@@ -1,3 +1,7 @@
+/**
+ * Resolves the executable, environment and working directory of a process task before it is spawned, so that a task which cannot
+ * run on this node is rejected with a clear reason.
+ */
 import { constants as fsConstants } from 'node:fs'
 import { access, stat } from 'node:fs/promises'
 import { constants as osConstants } from 'node:os'

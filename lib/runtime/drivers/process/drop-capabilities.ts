@@ -1,4 +1,7 @@
-/** Keeps a peer's ambient capabilities from its tasks. Every child inherits them, and Node has no call that drops them. */
+/**
+ * Prevents process tasks from inheriting the peer's ambient Linux capabilities. Every child inherits them, and Node has no call
+ * that drops them.
+ */
 import { existsSync } from 'node:fs'
 import { capabilitiesIn } from '../capabilities.js'
 

@@ -1,4 +1,4 @@
-/** Runs a command beside a task's process, with the task's environment and working directory. */
+/** The process driver's equivalent of `docker exec`: runs another command with a task's environment and working directory. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
@@ -14,7 +14,7 @@ import { offersTerminals, onTerminal, resizerOf } from './terminal.js'
 
 /**
  * Resolves with the exit code. The command gets a process group of its own, which is killed when the command exits or is aborted.
- * `env` carries the task's mark, so the command also ends with the task or its peer.
+ * `env` includes the variable that marks the task's processes, so the command is also killed when the task or its peer ends.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED
  */
 export async function execBeside(

@@ -5,7 +5,10 @@ export const peerOomScore = -500
 
 let isPeerProtected: boolean | undefined
 
-/** A child inherits the peer's protection from the OOM killer. Without this, a leaking process task would outlive the database. */
+/**
+ * Removes the protection from the OOM killer that a child inherits from the peer. Otherwise the kernel would kill other programs,
+ * such as a database, before a process task that leaks memory.
+ */
 export function resetOomScore(pid: number | undefined): void {
   try {
     isPeerProtected ??= process.platform === 'linux' && Number(readFileSync('/proc/self/oom_score_adj', 'utf8')) === peerOomScore

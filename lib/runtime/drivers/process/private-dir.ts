@@ -76,7 +76,7 @@ export function restoreAfterLogout(root: string, files: readonly string[], makeR
   }
 }
 
-/** The file appears whole, because its task may read it at any time. */
+/** Restores a deleted file from its open descriptor. It is renamed into place, because its task may read it at any time. */
 function copyBack(descriptor: number, temporary: string, file: string): void {
   const deleted = `/proc/self/fd/${descriptor}`
   const [{ mode, uid, gid }, data] = [statSync(deleted), readFileSync(deleted)]

@@ -8,7 +8,7 @@ import { realTimers } from '../../../base/timers.js'
  * them.
  */
 
-/** A process that carries our mark in its environment. */
+/** A process whose environment has the variable that marks it as part of one of a peer's tasks. */
 export interface MarkedProcess {
   readonly pid: number
   /** Value of SKEIN_TASK. */
@@ -134,7 +134,8 @@ const reading = new Map<number, Promise<string>>()
 
 /** Returns '' if the process has ended, belongs to another user, or cannot be read within `readMaxMs`. */
 function readEnvironment(pid: number): Promise<string> {
-  // Every start reads all processes of the host. Callbacks cost a third of what file handles and abortable timers do.
+  // Each start of the driver reads all processes of the host. Callbacks cost a third of what file handles and abortable timers
+  // do.
   const text =
     reading.get(pid) ??
     new Promise<string>((resolve) => {

@@ -1,3 +1,8 @@
+/**
+ * The driver that runs tasks as child processes, and makes sure that none outlives its peer. Each driver instance has a mark: a
+ * random id that its tasks carry in SKEIN_GUARD, by which leftover processes are found. The guardian is a helper shell that kills
+ * the tasks if the peer dies.
+ */
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { mkdir, readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises'

@@ -1,6 +1,6 @@
 /**
- * Measures the processes of tasks by Linux's /proc. Other systems have no metrics. A process belongs to a task if it is in the
- * session of the task's first process, or descends from a process of the task.
+ * Measures the CPU, memory and disk I/O of process tasks through Linux's /proc. Other systems have no metrics. A process belongs
+ * to a task if it is in the session of the task's first process (the root), or descends from a process of the task.
  */
 import { readdirSync } from 'node:fs'
 import { totalmem } from 'node:os'
@@ -59,7 +59,7 @@ export class ProcessTrees {
 
   delete(root: number): void {
     this.#roots.delete(root)
-    // Without tasks there are no scans, which would notice that a number has passed to another process.
+    // Without tasks there are no scans, so a reused pid would go unnoticed.
     if (this.#roots.size === 0) this.#seen.clear()
   }
 
@@ -128,7 +128,10 @@ export class ProcessTrees {
     return trees
   }
 
-  /** The depth is bounded, because reused numbers could make the remembered parents form a circle. */
+  /**
+   * The root of the task that `pid` belongs to. The depth is bounded, because reused pids could make the cached parents form a
+   * cycle.
+   */
   #rootOf(pid: number, depthLeft = 64): number | undefined {
     if (this.#roots.has(pid)) return pid
     const seen = this.#seen.get(pid)

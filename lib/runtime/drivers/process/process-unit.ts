@@ -1,3 +1,7 @@
+/**
+ * The process driver's handle (unit) on one task: it spawns the command in its own process group, copies the output to the task's
+ * log, and stops the whole group.
+ */
 import { constants as osConstants } from 'node:os'
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -26,7 +30,7 @@ export interface UnitHost {
   /** Reserves pipes for stdout and stderr. Called before the last check that the task is still wanted. */
   preparePipes(): Promise<void>
   openPipes(): TaskStart['pipes']
-  /** Ensures that the guardian runs, and writes the task's secrets and configs. */
+  /** Writes the task's secrets and configs, and starts the guardian: the helper that kills all tasks if the peer dies. */
   beforeSpawn(): void
   /** Called if no process was spawned. Removes the files and zeroes the secrets, because the unit may be kept much longer. */
   notSpawned(): Promise<void>
@@ -233,7 +237,7 @@ export class ProcessUnit implements Unit {
     } catch {
       // A disk error may leave a file behind, but must not keep the task from ending.
     }
-    // A process that left the group and dropped its mark may still hold the pipes.
+    // A process that left the group and cleared its environment cannot be found, and may still hold the pipes.
     await Promise.race([pumped, sleep(settleMs, undefined, { ref: false })])
     stdout?.destroy()
     stderr?.destroy()

@@ -1,4 +1,8 @@
-/** Keeps a task's secrets and configs as files in a private directory while the task runs, on tmpfs if available. */
+/**
+ * Keeps a process task's secrets and configs as files in a private directory while the task runs, on tmpfs if available. The
+ * directory is named after the mark, a random id for each start of the driver. In a shared location it also has a liveness
+ * socket, by which other peers detect that its owner has died.
+ */
 import { accessSync, constants, mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -160,8 +164,9 @@ export interface DeadPeer {
 }
 
 /**
- * Finds this user's peers that died together with their guardians and left files in the shared directory. Other peers must clean
- * up for them: a pod's tmpfs outlives its containers, and a peer without a data directory has no next start.
+ * Finds this user's peers that died together with their cleanup helpers (guardians), and left files in the shared directory.
+ * Other peers must clean up for them: a pod's tmpfs outlives its containers, and a peer without a data directory has no next
+ * start.
  */
 export async function findDeadPeers(memory = sharedMemory): Promise<DeadPeer[]> {
   const found: DeadPeer[] = []

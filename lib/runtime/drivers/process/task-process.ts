@@ -1,4 +1,7 @@
-/** Starts a task's first process, directly or under the reaper helper. */
+/**
+ * Spawns a process task's first process, and reports how it exits. Where process 1 is not an init, the task runs under the
+ * reaper, a Perl helper that reaps its orphans.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync } from 'node:fs'
@@ -102,7 +105,7 @@ interface Followed {
  * exit, so the true status is read from /proc when an output pipe closes.
  */
 function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Followed {
-  // Register the group right after the spawn, so that the guardian kills it if the peer dies.
+  // Register the group right after the spawn, so that the driver's helper (the guardian) kills it if the peer dies.
   if (child.pid !== undefined) spawned(child.pid)
   const exited = deferred<ProcessExit>()
   let unnamed = 0

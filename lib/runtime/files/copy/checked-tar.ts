@@ -14,7 +14,7 @@ export async function* checkedTar(
 ): AsyncGenerator<Uint8Array, void> {
   const buffered: Uint8Array[] = []
   let bufferedBytes = 0
-  /** The reader asks for a chunk only when it has checked all earlier ones, so the newest one waits. */
+  /** Releases all buffered chunks but the newest. `readTar` asks for a chunk only when it has checked all earlier ones. */
   function* checked(): Generator<Uint8Array> {
     for (const chunk of buffered.splice(0, buffered.length - 1)) {
       bufferedBytes -= chunk.length

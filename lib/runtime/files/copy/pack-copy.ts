@@ -1,11 +1,11 @@
-/** Packs a file or a directory of this machine while it reads it, with modes, owners, times and links. */
+/** Streams a local file or directory as a tar archive for `skein task cp`, with modes, owners, times and links. */
 import { createReadStream } from 'node:fs'
 import { lstat, readdir } from 'node:fs/promises'
 import { SkeinError } from '../../../base/errors.js'
 import { archiveEnd, headerOf, paddingOf } from '../tar.js'
 import { readLink } from '../windows-files.js'
 
-/** Each piece of an upload waits for a response, so small files travel together. */
+/** Each chunk of an upload waits for a response, so small files are combined into chunks of this size. */
 const chunkBytes = 64 * 1024
 
 /**

@@ -1,4 +1,7 @@
-/** Unpacks the archive of one file or directory on this machine. The archive is not trusted, and no link is ever followed. */
+/**
+ * Unpacks the tar archive of one file or directory that `skein task cp` has downloaded. The archive is not trusted, and no link
+ * is ever followed.
+ */
 import { randomUUID } from 'node:crypto'
 import { chmod, link, lstat, mkdir, open, rename, rm, symlink, utimes } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -49,7 +52,7 @@ class Destination {
     }
     if ((await lstat(bytes(path)).catch(() => undefined))?.isDirectory())
       throw rejectedEntry(entry.path, 'would replace a directory')
-    // A rename replaces a link instead of following it, and a cut transfer leaves the old file whole.
+    // A rename replaces a link instead of following it, and an interrupted transfer leaves the old file intact.
     const temporary = bytes(`${dirname(path)}/.skein-${randomUUID()}`)
     try {
       if (type === 'link') await symlink(bytes(entry.link), temporary)

@@ -1,10 +1,13 @@
-/** Finds ACLs and extended attributes, which a mirror cannot keep. Node has no call for them, so the host's GNU tar lists them. */
+/**
+ * Finds the ACLs and extended attributes in a volume that is being copied. They are not copied, so the user is warned, and modes
+ * are restricted where losing an ACL would widen access. Node has no call for them, so the host's GNU tar lists them.
+ */
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { displayPath } from './changes.js'
 
 export interface ExtendedAttributes {
-  /** By path, the mask for a mode with which nobody gains a right when the ACL is gone. */
+  /** By path, a mask for the file's mode, so that nobody gains a permission when the ACL is gone. */
   readonly masks: ReadonlyMap<string, number>
   readonly warning: string | undefined
 }
@@ -15,7 +18,7 @@ const plainFlags = ['--numeric-owner', '--quoting-style=c']
 const escapes: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' }
 export const namedMax = 3
 
-/** @param tops Each path of the mirror that begins a tree, with its location on the disk. */
+/** @param tops The root of each tree to search: its entry path in the transfer, and its location on the disk. */
 export async function findAttributes(tops: Iterable<readonly [path: string, real: string]>): Promise<ExtendedAttributes> {
   const masks = new Map<string, number>()
   for (const [top, real] of tops) {
@@ -23,7 +26,7 @@ export async function findAttributes(tops: Iterable<readonly [path: string, real
     for await (const line of linesOf(real)) {
       if (!line.startsWith(' ')) path = top + nameIn(line).slice(Buffer.byteLength(real)).replace(/\/$/, '')
       else if (path !== undefined && line.startsWith('  a: ')) masks.set(path, maskOf(line.slice(5)))
-      // The engine or the host gives each file its label.
+      // SELinux labels are ignored, because the engine or the host gives each file its own.
       else if (path !== undefined && !masks.has(path) && !line.endsWith(' security.selinux')) masks.set(path, 0o7777)
     }
     if (path === undefined)
@@ -40,8 +43,10 @@ export function attributesWarning(paths: readonly string[], count = paths.length
 }
 
 /**
- * With an ACL, a mode's group bits are only the upper limit of all entries. Without it, each named user falls into the group or
- * among the others, and each named group among the others. So these classes keep what all who fall into them had. @see acl(5)
+ * The mode mask that replaces an ACL. With an ACL, a mode's group bits are only the upper limit of all entries. Without it, each
+ * named user counts as "group" or "other", and each named group as "other". So each class keeps only the permissions common to
+ * everyone who may fall into it.
+ * @see acl(5)
  */
 export function maskOf(acl: string): number {
   const commonOf = (kind: RegExp): number =>

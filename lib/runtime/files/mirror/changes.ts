@@ -1,6 +1,9 @@
 /**
- * The messages between the two ends of a mirror, and their frames. This folder is mounted into the mover's container, so it imports
- * nothing but Node's own modules.
+ * The messages and framing of the mirror protocol, which copies volumes much as rsync does. The receiver lists its files with
+ * block digests (the inventory), and in each pass the sender sends what differs. A root is one of the volumes or paths being
+ * copied.
+ *
+ * This folder is mounted into the mover, the helper container that accesses the data, so it imports only Node's own modules.
  */
 
 /** Files are compared and sent in blocks. Smaller blocks need more memory for digests, and larger ones resend more unchanged data. */
@@ -32,19 +35,19 @@ export interface Entry {
   readonly isSparse: boolean
 }
 
-/** The top of the data that an import replaces. */
+/** The top directory or file of the data that an import replaces. */
 export interface Top extends Pick<Entry, 'mode' | 'uid' | 'gid'> {
   /** Whether the data is an empty directory, a directory with files, or a single file. */
   readonly holds: 'nothing' | 'files' | 'one-file'
 }
 
-/** What the archive of an import has to fit. */
+/** Describes the destination of an import, so that the archive can be adapted to it. */
 export interface ImportDestination {
-  /** The volume holds sent files, of which tasks see one folder. */
+  /** The volume holds files uploaded by a deploy, and tasks see only one folder of it. */
   readonly isSent: boolean
   /** It is a path of the host, at which no directory has files. */
   readonly mayBeFile?: boolean
-  /** Absent if the data is missing, or its node does not say. */
+  /** Absent if the data is missing, or its node does not report it. */
   readonly top?: Top | undefined
 }
 
@@ -56,7 +59,7 @@ export type MirrorChange =
   /** Begins an inventory. The digests that follow depend on the key. An import ends with the key of the inventory that it read. */
   | { readonly type: 'key'; readonly key: string }
   | { readonly type: 'digests'; readonly blocks: readonly (readonly [index: number, digest: string])[] }
-  /** `isNew`: what the receiver has at the path is of no use. */
+  /** `isNew`: the receiver must discard whatever it has at the path. */
   | { readonly type: 'entry'; readonly entry: Entry; readonly isNew?: boolean; readonly extents?: readonly FileExtent[] }
   /** Belongs to the last entry. */
   | { readonly type: 'data'; readonly at: number; readonly bytes: Buffer }
@@ -66,7 +69,7 @@ export type MirrorChange =
   | { readonly type: 'end'; readonly totalBytes: number; readonly changedBytes: number }
   | { readonly type: 'refusal'; readonly why: string }
 
-/** An error that another attempt would meet again. */
+/** An error that a retry would not fix. */
 export class PermanentMirrorError extends Error {
   override readonly name = 'Refusal'
 }
@@ -88,7 +91,7 @@ export function frameOf(change: MirrorChange): Buffer {
   return frame
 }
 
-/** Gathers small frames. Progress is passed on at once. */
+/** Encodes messages, and batches small frames into chunks of at least `leastBytes`. Progress is passed on at once. */
 export async function* framesOf(
   changes: Iterable<MirrorChange> | AsyncIterable<MirrorChange>,
   leastBytes = batchBytes,

@@ -1,4 +1,7 @@
-/** What a peer may ask of a mover, and where the mover's program lies. */
+/**
+ * The commands that a peer sends to a mover: the helper container that reads and writes volume data for moves, snapshots, exports
+ * and imports. A root is one of the volumes or host paths that the mover has mounted.
+ */
 import { fileURLToPath } from 'node:url'
 import type { Top } from './changes.js'
 import type { MirrorSendOptions } from './send.js'
@@ -8,17 +11,17 @@ export type MoverCommand =
   | { readonly type: 'hold' }
   /** Responds with JSON: a `RootLook` for each root. */
   | { readonly type: 'look' }
-  /** Responds with JSON: a `Peek` for each root. */
+  /** Responds with JSON: a `DirectorySummary` for each root. */
   | { readonly type: 'peek'; readonly markers: readonly string[] }
   /** Responds with JSON: the space that each root takes, and the space on the disks. */
   | { readonly type: 'survey' }
-  /** Writes the checksums of a finished copy, or compares the copy with them. */
+  /** `seal` writes the checksums of a finished snapshot, and `check` verifies them. */
   | { readonly type: 'seal' | 'check' }
   /** Deletes the roots. */
   | { readonly type: 'clear' }
   | { readonly type: 'list' }
   | { readonly type: 'receive'; readonly bytesMax?: number | undefined }
-  /** Takes a receiver's inventory. */
+  /** Reads a receiver's inventory (its response to `list`), so that `send` transmits only the differences. */
   | { readonly type: 'learn' }
   | ({ readonly type: 'send'; readonly node: string } & MirrorSendOptions)
 
@@ -40,6 +43,7 @@ export interface RootLook {
 /** A command is one line of JSON, padded to this length. */
 export const commandBytes = 512
 
+/** The path of the script that runs in the mover's container. */
 export function moverProgram(): string {
   return fileURLToPath(import.meta.url).replace(/[^\\/]*$/, 'skein-mover.js')
 }

@@ -1,4 +1,7 @@
-/** The receiver's disk: keeps it from running full, and makes what was written durable. */
+/**
+ * Disk handling at the receiving end of a volume transfer: keeps the disk from running full, and syncs what was written. It runs
+ * in the mover, the helper container that mounts the volumes or paths being copied (the roots).
+ */
 import { lstatSync, readdirSync, rmdirSync, statfsSync, unlinkSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -9,7 +12,7 @@ const mebibyte = 1024 * 1024
 /** The disk may also hold the peer's log and other tasks' data. This much stays free, or a twentieth of a small disk. */
 const reserveBytes = 256 * mebibyte
 const checkEveryBytes = 2 * mebibyte
-/** Writing out begins while data still arrives, so that little is left for the end of a pass. */
+/** Syncing begins in the background while data still arrives, so that little is left to sync at the end. */
 const flushEveryBytes = 64 * mebibyte
 /** Above this, one sync of the file system is quicker than one for each file. Below it, the pass does not wait for others' data. */
 const singleSyncsMax = 500
@@ -28,7 +31,10 @@ export class ReceiverDisk {
     this.#roots = roots
   }
 
-  /** @throws {PermanentMirrorError} */
+  /**
+   * Checks that the disk of at least one of `paths` has `bytes` free beyond its reserve.
+   * @throws {PermanentMirrorError}
+   */
   demand(bytes: number, paths = this.#roots.map(nearestOf)): void {
     const free = paths.map((path) => Math.max(0, diskSpaceAt(path).freeBytes))
     if (bytes <= Math.max(...free)) return
@@ -76,7 +82,10 @@ export class ReceiverDisk {
   }
 }
 
-/** The mover's own root lies on the engine's disk. */
+/**
+ * Measures the size of each root and the free space on its disk. The container's own `/` is on the engine's disk.
+ * @param grafts The volumes that are mounted inside a root, by path.
+ */
 export function surveyDisk(roots: readonly string[], grafts: ReadonlyMap<string, string>) {
   const places = roots.map((root) => (nearestOf(root) === root ? { usedBytes: 0, disk: diskSpaceAt(root) } : null))
   for (const { entry, stats } of walkTrees(roots, grafts)) {

@@ -12,7 +12,10 @@ export interface DirectorySummary {
 
 /** PostgreSQL 18 keeps its data in `18/docker`. */
 const depthMax = 2
-/** A database's own directory is small, and so is the one around it. A cache with many files must not cost a walk. */
+/**
+ * Bounds the search, so that a cache with many files is not walked. A database's own directory has few entries, and so has its
+ * parent.
+ */
 const limits = { directories: 32, entries: 4_096 }
 
 /** Follows no link, because tasks have made them. @param markers The names of databases' marker files. */

@@ -1,4 +1,10 @@
-/** Makes trees of files equal to a sender's. The sender is not trusted: nothing is written outside the roots, or through a link. */
+/**
+ * The receiving end of a volume transfer. It lists the files that it has (the inventory), then applies the sender's changes until
+ * both are equal. An entry's path begins with the index of its root: a destination volume or host path. A graft is another volume
+ * mounted inside a root.
+ *
+ * The sender is not trusted: nothing is written outside the roots, or through a link.
+ */
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import * as fs from 'node:fs'
@@ -32,7 +38,7 @@ export class MirrorReceiver {
   #file: { readonly entry: Entry; readonly fd: number } | undefined
   /** What the roots held at the inventory, or at the end of the last pass. */
   #storedBytes = 0
-  /** Of the last inventory. */
+  /** The digest key of the last inventory. If a sender used another key, a second import has begun meanwhile. */
   #key: string | undefined
 
   constructor(roots: readonly string[], grafts: NestedMounts = new Map()) {
@@ -174,7 +180,7 @@ export class MirrorReceiver {
     this.#touch(path)
   }
 
-  /** What lay below a directory that has been replaced is gone already. */
+  /** Does nothing if the parent is no longer a directory, because its contents were removed when it was replaced. */
   #remove(path: string): void {
     this.#closeFile()
     if (path.includes('/') && !this.#isDirectory(parentOf(path))) return

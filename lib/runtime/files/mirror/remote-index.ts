@@ -1,4 +1,7 @@
-/** What a sender knows of the receiver's files. It turns the sender's files into the changes that the receiver lacks. No I/O. */
+/**
+ * The sender's record of the receiver's files in a volume transfer, with a digest for each block. It starts from the receiver's
+ * listing (the inventory). In each pass over the sender's files, it returns only the changes that the receiver lacks. No I/O.
+ */
 import { createCipheriv, randomBytes } from 'node:crypto'
 import { type Entry, type ImportDestination, isZero, type MirrorChange, mirrorBlockBytes } from './changes.js'
 
@@ -6,9 +9,9 @@ interface Known {
   readonly entry: Entry
   /** By block. A block of zeros has none. */
   readonly digests: Map<number, string>
-  /** The last pass that met the path. */
+  /** The last pass that visited the path. */
   pass: number
-  /** While the sender's file has this signature, its content is that of `digests`. */
+  /** The inode, size and ctime of the sender's file. While they are unchanged, its content matches `digests`. */
   signature?: string | undefined
 }
 
@@ -26,7 +29,7 @@ export function digestOf(key: Buffer, block: Buffer): string | undefined {
 }
 
 export class RemoteIndex {
-  /** Of an upload, if the leader has sent it. */
+  /** The description of an import's destination, if the leader has sent one. */
   destination: ImportDestination | undefined
   readonly #known = new Map<string, Known>()
   #key = randomBytes(16)
@@ -53,7 +56,7 @@ export class RemoteIndex {
     return this.#key.toString('hex')
   }
 
-  /** True if the file need not be read. It then counts as met. */
+  /** True if the file need not be read. It then counts as visited in this pass. */
   isUnchanged({ path, type }: Entry, signature: string | undefined): boolean {
     const known = this.#known.get(path)
     if (signature === undefined || known?.signature !== signature || known.entry.type !== type) return false
@@ -61,7 +64,10 @@ export class RemoteIndex {
     return true
   }
 
-  /** Parents come before their children. Every block of a file must follow. */
+  /**
+   * Begins an entry, and returns the change to send for it, if any. Parents must come before their children. For a file, call
+   * `block` next for each of its blocks.
+   */
   enter(entry: Entry, signature?: string): readonly MirrorChange[] {
     const was = this.#known.get(entry.path)
     // An archive may name a file twice, and the first may have got hard links.
@@ -114,7 +120,7 @@ export class RemoteIndex {
     return { type: 'remove', path }
   }
 
-  /** Removes what this pass has not met. */
+  /** Ends the pass, and removes the paths that it has not visited. */
   *end(totalBytes: number): Generator<MirrorChange> {
     for (const [path, { pass }] of this.#known) if (pass !== this.#pass) yield this.remove(path)
     const changedBytes = this.#changedBytes

@@ -1,11 +1,14 @@
-/** The checksum of each root of a finished copy. It lies beside the root, so it outlasts the cluster's records. */
+/**
+ * Writes and verifies seals: the checksums of a finished volume snapshot, one for each copied volume or path (a root). A seal is
+ * a file next to its root, so it outlasts the cluster's records.
+ */
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { PermanentMirrorError } from './changes.js'
 import { digestOf } from './remote-index.js'
 import { walkTrees } from './walk.js'
 
-/** A seal finds accidents. A person who can change a copy can also change its seal, so the key is no secret. */
+/** A seal only detects accidental damage. Anyone who can change a snapshot can also change its seal, so the key is no secret. */
 const key = Buffer.alloc(16)
 
 export function writeSeals(roots: readonly string[]): void {

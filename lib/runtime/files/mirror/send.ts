@@ -1,4 +1,7 @@
-/** One pass over the sender's files. */
+/**
+ * The sending end of a volume transfer. One pass walks the source volumes or paths (the roots), and yields the changes that the
+ * receiver lacks. A transfer may make early passes while tasks still run, so that little is left for the last.
+ */
 
 import { type BigIntStats, existsSync, statfsSync } from 'node:fs'
 import type { ExtendedAttributes } from './attributes.js'
@@ -21,7 +24,10 @@ interface Source {
   readonly attributes?: ExtendedAttributes
 }
 
-/** ext4, XFS and Btrfs. They change a file's ctime at the first write to a mapped page after a sync. tmpfs never does. */
+/**
+ * The file systems whose ctime reliably shows a change: ext4, XFS and Btrfs. They update it at the first write to a mapped page
+ * after a sync, which tmpfs never does.
+ */
 const truthfulSystems = new Set([0xef53, 0x58465342, 0x9123683e])
 /** A ctime is as coarse as a clock tick, or a second. A second write within that time leaves it unchanged. */
 const coarseMs = 2_000
@@ -60,7 +66,8 @@ export function* sendChanges(
     reportAtMs = performance.now() + progressEveryMs
     return [{ type: 'progress', doneBytes: Math.round(doneBytes + moreBytes), totalBytes }]
   }
-  // The receiver checks its space at the first progress. Removals and cuts follow, so old and new files need not fit together.
+  // The receiver checks its free space at the first progress message. Removals and truncations come next, so the old and new
+  // files need not fit on its disk together.
   yield* progress(0)
   for (const path of obsolete) yield remote.remove(path)
   yield* cuts
@@ -88,7 +95,7 @@ export function* sendChanges(
   yield* remote.end(doneBytes)
 }
 
-/** No program can set a ctime, as it can the time of modification. */
+/** Changes whenever the file does. It uses the ctime because, unlike the mtime, no program can set it. */
 function signatureOf({ ino, size, ctimeNs }: BigIntStats): string {
   return `${ino} ${size} ${ctimeNs}`
 }

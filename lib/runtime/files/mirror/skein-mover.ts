@@ -1,6 +1,9 @@
 /**
- * The program in the mover's container: `node skein-mover.js SOCKET ROOT…`. It has the rights to the data that the peer lacks. Each
- * connection carries one command, then its input, and gets frames in return.
+ * The mover: a program that reads and writes volume data for moves, snapshots, exports and imports. It runs in a helper
+ * container, because the peer may lack permissions on the data.
+ *
+ * Usage: `node skein-mover.js SOCKET ROOT…`, where each root is a mounted volume or host path. GRAFTS lists the volumes mounted
+ * inside a root. Each connection carries one command, then its input, and gets frames in return.
  */
 
 import { once } from 'node:events'
@@ -27,7 +30,7 @@ const receiver = new MirrorReceiver(roots, grafts)
 let attributes: ExtendedAttributes | undefined
 let remote = new RemoteIndex()
 let queueTail: Promise<unknown> = Promise.resolve()
-// The peer may die before it connects.
+// The mover lives as long as the peer's `hold` connection. This timer covers a peer that dies before it connects.
 const unheld = setTimeout(() => process.exit(1), 60_000)
 
 createServer({ allowHalfOpen: true, highWaterMark: 1024 * 1024 }, (socket) => void serve(socket).catch(() => socket.destroy()))
@@ -66,7 +69,7 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<MirrorChang
   if (command.type === 'list') return yield* receiver.inventory()
   if (command.type === 'receive') return yield* receiver.receive(input, command.bytesMax)
   if (command.type === 'send') {
-    // Tasks wait for the last pass. It does not repeat a search that has just found nothing.
+    // Tasks are stopped or paused during the last pass, so it skips the search for ACLs if the previous pass found none.
     if (command.isEarly || attributes === undefined || attributes.masks.size > 0)
       attributes = await findAttributes([...roots.map((root, index) => [String(index), root] as const), ...grafts])
     return yield* sendChanges(roots, remote, { ...command, grafts, attributes })

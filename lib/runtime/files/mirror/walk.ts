@@ -1,4 +1,7 @@
-/** Reads trees of files that a running task may change. It follows no link, not even one that replaces a directory meanwhile. */
+/**
+ * Walks and reads the files of volumes that are being copied, while a running task may change them. It follows no link, not even
+ * one that replaces a directory meanwhile. Each entry's path begins with the index of its root, as in `0/dir/file`.
+ */
 import { spawnSync } from 'node:child_process'
 import {
   type BigIntStats,
@@ -30,7 +33,10 @@ export interface WalkedFile extends FileRead {
   readings(): Iterable<FileRead>
 }
 
-/** By path, the directories that stand in for a part of a tree, as a volume does that is mounted inside another. */
+/**
+ * Grafts: directories that replace a part of a tree, like a volume that is mounted inside another. Maps an entry path to the
+ * directory on disk.
+ */
 export type NestedMounts = ReadonlyMap<string, string>
 
 const { O_RDONLY, O_NOFOLLOW, O_DIRECTORY, O_NONBLOCK } = constants

@@ -39,7 +39,7 @@ interface Controller {
   resume(): void
 }
 
-/** As undici's limit for a silent server. */
+/** The same as undici's timeout for an unresponsive server. */
 const silenceMs = 300_000
 
 export function fetchDispatcher(agent: Agent): {

@@ -1,3 +1,6 @@
+/**
+ * The `http.Agent` behind `peer.endpoints.agent()`, with which an app sends requests to a service by using its name as the host.
+ */
 import { Agent, type ClientRequest, type RequestOptions } from 'node:http'
 import type { Socket } from 'node:net'
 import { messageOf } from '../../../base/errors.js'

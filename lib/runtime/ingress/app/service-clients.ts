@@ -1,4 +1,7 @@
-/** The ways in which an app calls services: `pick`, `address`, `agent` and `dispatcher` of `peer.endpoints`. */
+/**
+ * How an app that embeds a peer calls services: implements `pick`, `address`, `agent` and `dispatcher` of `peer.endpoints`. Tasks
+ * are known from two sources: the catalog, which is the leader's list of services and their tasks, and gossip between nodes.
+ */
 import type { Agent } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Clock } from '../../../base/clock.js'
@@ -20,10 +23,11 @@ export interface ServiceClientsDeps {
   readonly catalog: Catalog
   readonly clock: Clock
   readonly random: Random
-  /** The endpoints that gossip has brought. They include announced apps, and services that declare no ports. */
+  /** The endpoints known from gossip. They include apps that have announced themselves, and services that declare no ports. */
   listed(service: string): readonly Endpoint[]
   /** Brings a copy of the catalog up to date before it is read. */
   refresh?(): void
+  /** The ids of the nodes that are unresponsive. */
   silentNodes(): ReadonlySet<string>
   openGateway(): Promise<Gateway>
   countRequests(byTask: ReadonlyMap<string, number>): void
@@ -105,7 +109,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
     return listed.length === 0 ? undefined : connectToAny(this.#eligible(listed).flatMap((each) => addressOf(each, number) ?? []))
   }
 
-  /** Begins at a random endpoint. */
+  /** The eligible endpoints, rotated to begin at a random one. */
   #eligible(endpoints: readonly Endpoint[]): readonly Endpoint[] {
     const eligible = endpoints.filter((each) => each.eligible)
     const start = Math.floor(this.#deps.random() * eligible.length)

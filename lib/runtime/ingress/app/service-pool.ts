@@ -1,4 +1,7 @@
-/** The app's connections to tasks. Each request chooses its task anew, and reuses an idle connection to that task. */
+/**
+ * The keep-alive pool for an app's HTTP requests to services. Each request picks a task anew, and reuses an idle connection to
+ * it. New connections go through the gateway: a loopback port of the node's proxy, which connects them to the task.
+ */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import type { Clock } from '../../../base/clock.js'
@@ -11,7 +14,7 @@ export interface PoolDeps {
   readonly balancer: Balancer
   readonly clock: Clock
   openGateway(): Promise<Gateway>
-  /** Reports the requests on kept connections, which the proxy cannot tell apart. */
+  /** Reports the number of requests on reused connections, which the proxy cannot count itself. */
   countRequests(byTask: ReadonlyMap<string, number>): void
 }
 
@@ -26,7 +29,10 @@ interface Connection {
 
 /** Below the keep-alive time of common servers, so that no server closes a connection just as a request is sent. */
 const idleMs = 1_500
-/** A task that has left or refused is passed over for this long. By then the catalog has the change too. */
+/**
+ * A task that is leaving or has refused a connection is avoided for this long. By then the balancer's task list has the change
+ * too.
+ */
 const avoidMs = 1_000
 /** After this time the next address is tried. It allows for one lost SYN. */
 const attemptMs = 1_500

@@ -1,4 +1,7 @@
-/** The access logs of the requests that this node has taken, one for each service. The proxy sends their records. */
+/**
+ * Stores the HTTP access logs of this node, one rotated log for each service. It runs in the peer, and receives the records from
+ * the proxy process.
+ */
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'

@@ -1,4 +1,11 @@
-/** The peer's side of the ingress: holds the catalog and the local tasks, and keeps a proxy running while one is needed. */
+/**
+ * Supervises the node's proxy, the separate process that forwards connections to tasks. It runs in every peer, starts the proxy
+ * when one is needed, and restarts it after a crash. It holds the state that a new proxy needs: the catalog (the leader's list of
+ * services and their tasks) and this node's own tasks.
+ *
+ * With `keepTasks` the proxy outlives the peer, and the next peer adopts it, or replaces it if its build differs. A replaced
+ * proxy is retired: it only finishes its open connections.
+ */
 
 import { anySignal } from '../../../base/async/any-signal.js'
 import type { Clock } from '../../../base/clock.js'
@@ -38,7 +45,7 @@ export interface IngressDeps extends Pick<NodeNamesDeps, 'listed'> {
   readonly identity: ProxyIdentity
   /** The peer's directory. */
   readonly dir: string | undefined
-  /** Whether the stop that has begun leaves the containers running. */
+  /** Whether the peer's current shutdown leaves the containers running. */
   keepsContainers(): boolean
   /** The host:port that this peer advertises. */
   address(): string
@@ -60,7 +67,7 @@ export interface IngressDeps extends Pick<NodeNamesDeps, 'listed'> {
   readonly random: Random
 }
 
-/** A task starts without the check of its published ports if the proxy has not answered within this time. */
+/** The timeout for most calls to the proxy. If the check of a task's published ports takes longer, the task starts without it. */
 const checkMs = 10_000
 /** The pause before a crashed proxy is started again. It keeps a proxy that cannot start from using a whole core. */
 const restartMs = 500
@@ -141,7 +148,7 @@ export class Ingress implements TaskTraffic {
     this.#sendMembers()
   }
 
-  /** The agent has found the tasks that outlived the previous peer. Whatever else a kept proxy knew of is gone. */
+  /** Called with the tasks that survived the peer's restart. Forgets all other tasks that an adopted proxy knew of. */
   recovered(tasks: ReadonlySet<string>): void {
     for (const id of this.#tasks.keys()) if (!tasks.has(id)) this.close(id)
     this.names.recovered()
@@ -172,6 +179,7 @@ export class Ingress implements TaskTraffic {
     else this.#retireIfUnused()
   }
 
+  /** Chooses the ports that a task will listen on, and checks that its service's published ports can be opened. */
   async reserve(task: AssignedTask, signal: AbortSignal): Promise<readonly number[]> {
     const numbers = await this.#ports.choose(task)
     const local = localTaskOf({ ...task, ownPorts: numbers }, {})
@@ -182,6 +190,7 @@ export class Ingress implements TaskTraffic {
     return numbers
   }
 
+  /** Registers a started task with the proxy. */
   open(task: AssignedTask, unit: Unit): void {
     this.names.hold(task)
     if (isContainer(task.spec) && this.#deps.dir !== undefined) SocketDir.prepare(this.#deps.dir)
@@ -201,6 +210,7 @@ export class Ingress implements TaskTraffic {
     this.#send('setTask', id, local)
   }
 
+  /** Stops sending new connections to a task, and waits for its open ones, at most for its drain time. */
   drain(task: string, signal: AbortSignal): Promise<void> | undefined {
     const { drainMs = defaultDrainMs } = this.#tasks.get(task) ?? {}
     if (!this.#tasks.delete(task) || this.#started.size === 0) return undefined
@@ -215,7 +225,10 @@ export class Ingress implements TaskTraffic {
     this.#retireIfUnused()
   }
 
-  /** While the others cannot dial this node, it opens the tunnels to its tasks itself. Undefined ends that. */
+  /**
+   * Sets whether other nodes are unable to connect to this one. While they are, this node's proxy opens the tunnels to them
+   * instead. Undefined ends that.
+   */
   openTunnels(undiallable: Undiallable | undefined): void {
     if (undiallable === this.#undiallable) return
     this.#undiallable = undiallable
@@ -241,7 +254,7 @@ export class Ingress implements TaskTraffic {
     return await this.call('answerLeader', request)
   }
 
-  /** The lines of the requests for a service that this node has taken. */
+  /** Reads this node's access log for a service. */
   async *accessLog(service: string, options: LogOptions): AsyncGenerator<UnitLogLine> {
     if (this.#proxy !== undefined) await this.#atMost(servingMs, this.#proxy.call('flushAccessRecords'))
     if (this.catalog.service(service) !== undefined) yield* this.#accessLogs.read(service, options)
@@ -253,17 +266,17 @@ export class Ingress implements TaskTraffic {
     this.#send('dismiss', nodes)
   }
 
-  /** As the proxy last reported them, at most a second ago. */
+  /** The metrics that the proxy last reported, at most a second ago. */
   metrics(): ProxyMetrics {
     return this.#metrics
   }
 
-  /** As the proxy last reported them. Undefined if that is not known. */
+  /** The ports that the proxy last reported as closed. Undefined if that is not known. */
   closedPorts(): readonly ClosedPort[] | undefined {
     return this.#proxy === undefined && !this.catalog.services().some(isPublic) ? [] : this.#closedPorts
   }
 
-  /** Empty while this node passes clients to the services that it knows. */
+  /** Why this node cannot forward clients to the services that it knows. Empty if it can. */
   async notServingReasons(): Promise<readonly string[]> {
     if (!this.catalog.services().some(isPublic) && this.#proxy === undefined) return []
     if (this.#proxy === undefined) return ['the proxy is being started again']
@@ -280,7 +293,10 @@ export class Ingress implements TaskTraffic {
     await this.#outlive(proxy)
   }
 
-  /** Closes the published ports, unless the proxy is kept. From now on, all waits for open connections together take at most `timeoutMs`. */
+  /**
+   * Begins the shutdown, and closes the published ports unless the proxy will outlive the peer. From now on, all waits for open
+   * connections together take at most `timeoutMs`.
+   */
   announceStop(timeoutMs: number): void {
     this.#isStopping = true
     if (this.#started.size === 0) return
@@ -290,7 +306,10 @@ export class Ingress implements TaskTraffic {
     )
   }
 
-  /** Lets the connections that pass through this node finish, then ends the proxy. A kept proxy goes on instead. */
+  /**
+   * Lets the connections through this node finish, then stops the proxy. A proxy that is to outlive the peer is left running
+   * instead.
+   */
   async stop(): Promise<void> {
     this.#isStopping = true
     this.#unobserve?.()
@@ -323,7 +342,7 @@ export class Ingress implements TaskTraffic {
           )
         : undefined
       if (state === undefined) {
-        // It belongs to another node, or ends already. Its ports close at once, and its connections need no peer.
+        // The proxy belongs to another node, or is already exiting. Its ports close at once, and its connections need no peer.
         await this.#atMost(
           servingMs,
           proxy.call('end').then(() => proxy.ended),
@@ -400,7 +419,10 @@ export class Ingress implements TaskTraffic {
     return proxy
   }
 
-  /** Call once the proxy has the whole state. Until then the next peer must not find it. */
+  /**
+   * Lets the proxy survive this peer. Call it only once the proxy has the whole state, because from then on the next peer can
+   * adopt it.
+   */
   async #outlive(proxy: StartedProxy): Promise<void> {
     if (this.#persistence === undefined) return
     const outliving = proxy.call('outlive', this.#persistence.dir, this.#persistence.build)

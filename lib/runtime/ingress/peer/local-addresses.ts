@@ -1,4 +1,8 @@
-/** The peer's side of SKEIN_SVC_: chooses a loopback port for each service that a task of this node may call. */
+/**
+ * Allocates the loopback ports through which process tasks and the embedding app reach services. The node's proxy listens on each
+ * port and forwards to the service, and a task gets the addresses in its `SKEIN_SVC_` environment variables. Ports are shared and
+ * reference-counted.
+ */
 
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import type { Clock } from '../../../base/clock.js'
@@ -49,7 +53,7 @@ export class LocalAddresses {
     this.#deps = deps
     deps.catalog.observe(({ services, removed, isComplete }) => {
       for (const id of removed) this.#appeared.delete(id)
-      // A new session brings all services at once, which is no sign of a deploy.
+      // A new session with the leader delivers all services at once, which does not indicate a deploy.
       const atMs = isComplete ? Number.NEGATIVE_INFINITY : deps.clock.now()
       for (const { id, namespace, stack, ports } of services)
         if (stack !== undefined && ports.length > 0 && !this.#appeared.has(id)) this.#appeared.set(id, { namespace, stack, atMs })
@@ -60,7 +64,10 @@ export class LocalAddresses {
     return [...this.#entries.values()].map(({ address }) => address)
   }
 
-  /** A container with its own address cannot reach the node's loopback, and uses DNS instead. */
+  /**
+   * The `SKEIN_SVC_` variables for a task. A container with its own address gets none, because it cannot reach the node's
+   * loopback and uses DNS instead.
+   */
   async variablesOf({ id, serviceName, spec }: AssignedTask, signal: AbortSignal): Promise<readonly ServiceVariable[]> {
     if (hasOwnAddress(spec)) return []
     const { catalog } = this.#deps
@@ -89,7 +96,10 @@ export class LocalAddresses {
     })
   }
 
-  /** Also takes over the addresses of a task that has outlived the previous peer. Returns whether an address is new. */
+  /**
+   * Registers `user` as a user of these addresses, which may be those of a task that survived the peer's restart. Returns whether
+   * an address is new.
+   */
   hold(user: string, addresses: readonly LocalAddress[]): boolean {
     const before = this.#entries.size
     const own = this.#byUser.get(user) ?? []

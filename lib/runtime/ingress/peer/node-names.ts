@@ -1,4 +1,7 @@
-/** The peer's side of service names. Holds what a new proxy must receive: the containers and the local addresses. */
+/**
+ * The peer's side of reaching services by name. The node's proxy process serves DNS to containers, and opens loopback ports
+ * (local addresses) for process tasks and the app. The peer keeps both lists here, so that it can send them again to a new proxy.
+ */
 
 import { messageOf } from '../../../base/errors.js'
 import type { ServiceVariable } from '../../../model/traffic/catalog.js'
@@ -19,7 +22,7 @@ export interface NodeNamesDeps extends AddressesDeps, Omit<ServiceClientsDeps, '
 
 /** Covers the start of a proxy and a wait for the lock of iptables. */
 const responseTimeoutMs = 40_000
-/** The user of the addresses that were read back from a kept proxy. */
+/** The placeholder owner of the addresses that were read from a proxy which outlived the previous peer. */
 const earlierPeer = 'earlier peer'
 
 export class NodeNames implements TaskNames {
@@ -30,7 +33,7 @@ export class NodeNames implements TaskNames {
   readonly #deps: NodeNamesDeps
   readonly #addresses: LocalAddresses
   readonly #containers = new Map<string, NamedContainer>()
-  /** The containers of a kept proxy that their driver has not reported since. */
+  /** The containers that were read from such a proxy, and that their driver has not reported since. */
   readonly #unconfirmed = new Set<string>()
   #hasRunContainers = false
 

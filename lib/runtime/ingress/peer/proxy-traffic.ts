@@ -1,7 +1,13 @@
-/** The latest traffic reports of this node's proxies. A retired proxy reports too, until its last connection ends. Pure. */
+/**
+ * Sums the latest traffic reports of this node's proxy processes, by service or task id. There may be several, because a replaced
+ * proxy keeps reporting until its last connection ends. Pure.
+ */
 import { addTraffic, type NodeTraffic, noTraffic, type TrafficSample } from '../../../model/tasks/usage.js'
 
-/** A proxy with traffic reports every second. A shorter time would drop the metrics of an overloaded proxy. */
+/**
+ * A report is stale after this time. A proxy with traffic reports every second, but a shorter limit would drop the metrics of an
+ * overloaded one.
+ */
 const silentMs = 5_000
 
 export class ProxyTraffic {
@@ -21,6 +27,7 @@ export class ProxyTraffic {
     this.onReport?.()
   }
 
+  /** `isBlind` in the result means that a running proxy's report is stale, so the totals are incomplete. */
   read(nowMs: number): NodeTraffic {
     const byId = new Map<string, TrafficSample>()
     let isBlind = false

@@ -9,8 +9,8 @@ import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
 import { bindTcp, bindUdp, describeBindError, isTaken } from '../bind.js'
 
 /**
- * Free ports lie below the published range, and below the range of outgoing connections. Such a connection could otherwise take
- * the port before the task listens.
+ * The range from which ports are assigned. It is below the range for published ports, and below the ephemeral range, where an
+ * outgoing connection could take the port before the task listens.
  */
 const free = { from: 20_000, count: 10_000 }
 const attemptsMax = 200

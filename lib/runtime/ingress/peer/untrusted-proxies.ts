@@ -1,4 +1,7 @@
-/** The untrusted load balancers that this node has lately seen, one for each service. Pure. */
+/**
+ * Remembers the load balancers that have recently forwarded requests to this node but are not listed in `trustedProxies`, one for
+ * each service, so that they can be reported. Pure.
+ */
 import { type UntrustedProxy, untrustedProxiesMax } from '../../../model/traffic/untrusted-proxy.js'
 
 /** Covers a night without visitors. Trusting a proxy restarts the peer, which forgets them at once. */

@@ -10,7 +10,8 @@ const unansweredTicksMax = 15
 const slowStartTicksMax = 120
 
 /**
- * Pings until the proxy ends. Ticks are counted, not time, so that a stall of the peer or the host accuses nobody.
+ * Pings the proxy until it exits, and calls `frozen` if it stops responding. It counts ticks rather than time, so that a stall of
+ * the peer or the host is not blamed on the proxy.
  * @param isStarting Allows more time for the first response.
  */
 export function watchProxy(

@@ -1,4 +1,7 @@
-/** A container whose peer is away takes connections as long as a tunnel to its node's proxy is open. Pure. */
+/**
+ * Sets the state of "away" tasks: containers that keep running while their peer is down, for example during its restart. Such a
+ * task counts as ready as long as this proxy `reaches` its node's proxy through an open tunnel. Pure.
+ */
 import type { CatalogTask } from '../../../model/traffic/catalog.js'
 
 export function withAwayTasks(tasks: readonly CatalogTask[], reaches: (node: string) => boolean): readonly CatalogTask[] {

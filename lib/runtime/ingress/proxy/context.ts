@@ -1,4 +1,7 @@
-/** What the parts of a proxy share. */
+/**
+ * The state and interfaces that the parts of a node's proxy process share. The proxy accepts client connections and forwards them
+ * to tasks.
+ */
 
 import type { CatalogService } from '../../../model/traffic/catalog.js'
 import type { Balancer, Catalog } from '../../discovery/index.js'
@@ -11,25 +14,28 @@ import type { SleepingServices } from './sleeping-services.js'
 import type { ListeningSockets } from './sockets.js'
 
 export interface ProxyContext {
+  /** The services and their tasks, as the leader has sent them. */
   readonly catalog: Catalog
   readonly balancer: Balancer
   readonly dialer: Dialer
   readonly listeners: PortListeners
   readonly sockets: ListeningSockets
   readonly local: LocalTasks
+  /** Holds the clients of services that are scaled to zero while those wake. */
   readonly sleepers: SleepingServices
+  /** The requests and connections that are passing through this proxy. */
   readonly passages: OpenConnections<ProxiedConnection>
   readonly counters: IngressCounters
   warn(message: string): void
   /** Whether the forwarded headers and the PROXY header of a client at this address are trusted. */
   readonly isTrusted: (address: string) => boolean
-  /** The address of ports that name none. Undefined means all addresses. */
+  /** The address to bind for published ports that specify none. Undefined means all addresses. */
   publishAddress(): string | undefined
 }
 
 /** A request or a connection that passes through this node. A stopping node waits for these, and for no other client. */
 export interface ProxiedConnection extends TaskConnection {
-  /** As it was at the start, because the service may be removed meanwhile. */
+  /** The service as it was when the connection began, because it may be removed meanwhile. */
   readonly service: CatalogService | undefined
   /** It comes through a tunnel, and the node at the other end counts it as traffic. */
   readonly isTunnelled?: true

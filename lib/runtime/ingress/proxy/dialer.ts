@@ -1,4 +1,10 @@
-/** Connects to the tasks of a service, on this node or through a tunnel. Nothing is sent before a task has accepted. */
+/**
+ * Picks a task for each connection or request in the proxy, and connects to it: directly on this node, or through a tunnel to
+ * another node's proxy. Nothing is sent before a task has accepted, so a failed attempt can be retried on another task.
+ *
+ * A client waits while no task is ready, while a sleeping service (scaled to zero) wakes, or while the leader has put a hold on
+ * the service's traffic.
+ */
 
 import { randomUUID } from 'node:crypto'
 import type { Duplex } from 'node:stream'
@@ -40,7 +46,7 @@ const holdMs = 5_000
 const attemptMs = 1_500
 /** A task is avoided for this long after a failed attempt, plus twice the time that the attempt has wasted. */
 const avoidMs = 50
-/** Longer than the second between two notices about an unhealthy task. */
+/** How long an unhealthy task is avoided. It exceeds the one second after which the task's node repeats its notice. */
 const unhealthyMs = 1_500
 const noneReady = 'no task is ready'
 const pauseMs = { first: 10, most: 200 }
@@ -63,7 +69,7 @@ export class Dialer {
   /**
    * Tries the ready tasks until one accepts. The connection counts as load on its task until it closes.
    * @param client Dialling ends early once the client is destroyed.
-   * @throws {Error} with the last reason, if no task accepts within `holdMs`, or the time that the service has to wake
+   * @throws {Error} with the last reason, if no task accepts within `waitForTaskMs`, or the service's wake timeout
    */
   async dial(to: ServiceDestination, client?: { readonly destroyed: boolean }): Promise<DialedTask> {
     const { catalog, counters, sleepers } = this.#deps
@@ -84,7 +90,8 @@ export class Dialer {
         const service = catalog.service(to.service)
         if (service?.isStopped) reason = 'the service is stopped'
         if (service === undefined || service.isStopped) break
-        // The wait hides a restart. A failed ready check may last long, and waiting clients would pile up.
+        // Waiting is meant to bridge a restart. A failing readiness check may last long, so fail at once rather than let clients
+        // pile up.
         if (tried === undefined && catalog.tasksOf(to.service).some(({ isUnready }) => isUnready)) break
         tried = undefined
         if (wakeMs !== undefined) await sleepers.wait(to.service, untilMs, client)
@@ -100,13 +107,13 @@ export class Dialer {
       } catch (error) {
         const isFirst = reason === noneReady
         reason = messageOf(error)
-        // This is Node's text. A tunnel passes on the message of a socket's error, but not its code.
+        // Matches Node's error text, because a tunnel passes on the message of a socket's error, but not its code.
         if (isFirst && to.carries === 'http' && reason.includes('ECONNREFUSED')) this.canaries.refused(task.id)
         tried = (tried ?? new Set<string>()).add(task.id)
         counters.add('retries')
       }
     }
-    // The end of a routed request is counted with its status.
+    // An HTTP request is counted later, with its status.
     if (to.carries !== 'http' && client?.destroyed !== true) this.traffic.failed(to.service)
     counters.add('unserved')
     throw new Error(
@@ -161,7 +168,7 @@ export class Dialer {
     return () => this.#observers.delete(observer)
   }
 
-  /** Takes a notice from the task's own node. */
+  /** Handles a notice from a task's own node that the task is draining or unhealthy. */
   notice(task: string, notice: Exclude<TunnelNotice, 'closeStreams'>): void {
     if (notice === 'draining') this.#deps.balancer.withdraw(task)
     else this.#deps.balancer.avoid(task, performance.now() + unhealthyMs)

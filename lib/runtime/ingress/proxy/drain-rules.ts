@@ -1,4 +1,7 @@
-/** Which connections a stopping task or peer waits for. Pure. */
+/**
+ * The rules of connection draining: which open connections a stopping task or peer waits for. If new clients are refused during
+ * the drain (an outage), it is cut short for idle and never-ending connections, unless the service sets its own drain time. Pure.
+ */
 import { defaultDrainMs } from '../../../model/traffic/port.js'
 import type { TrafficKind } from '../destination.js'
 
@@ -19,7 +22,10 @@ export interface ConnectionActivity {
 
 /** A shorter time would take a pause between two queries for idleness. A longer time adds to the outage. */
 const silenceMs = 2_000
-/** A busy pool or a subscription never falls silent and never ends. This time lets transactions finish, and adds to the outage. */
+/**
+ * A busy connection pool or a subscription never becomes idle and never ends. This time lets transactions finish, and adds to the
+ * outage.
+ */
 const conversationGraceMs = 3_000
 /** Lets a stream that is nearly complete finish. The time adds to the outage. */
 const streamGraceMs = 1_000

@@ -1,15 +1,18 @@
-/** Waits for connections before a task or this node stops. `drain-rules` decides which connections count. */
+/**
+ * Connection draining in the proxy: waits for open connections before a task or this node stops. `drain-rules.ts` decides which
+ * ones to wait for. A passage is a request or connection that passes through this proxy.
+ */
 import type { ProxiedConnection, ProxyContext } from './context.js'
 import { type ConnectionActivity, type ConnectionDrain, closesStreams, waitsFor } from './drain-rules.js'
 import type { LocalTask } from './local-tasks.js'
 import { activityOf } from './splice.js'
 
-/** A drain notices a connection that has fallen silent this much later at most. Each check visits all its connections. */
+/** A drain notices an idle connection at most this much later. Each check visits all its connections. */
 const checkIntervalMs = 100
 
-/** The connections that the kernel carries to a container of this node. */
+/** The connections that the kernel forwards straight to a container of this node, bypassing the proxy. */
 export interface DirectConnections {
-  /** Resolves when new connections to the task take the proxy. */
+  /** Resolves when new connections to the task go through the proxy instead. */
   closeDirect(task: string): Promise<void>
   /** Undefined if there is none. */
   directActivityOf(task: string): Promise<ConnectionActivity | undefined>
@@ -75,7 +78,7 @@ export class ConnectionDrainer {
     clearInterval(this.#closer)
   }
 
-  /** No other task takes over a port in host mode. */
+  /** Whether another task can serve this task's clients. None can for a port in host mode. */
   #hasSubstitute(id: string, { service, ports }: LocalTask): boolean {
     const { catalog, balancer } = this.#context
     if (ports.some(({ published }) => published !== undefined)) return false
@@ -86,7 +89,10 @@ export class ConnectionDrainer {
       )
   }
 
-  /** The end of the proxy cuts a connection, which a stop signal does not. So silence counts only from the start of the stop. */
+  /**
+   * The proxy's exit cuts a connection, which a task's stop signal does not. So idle time counts only from the start of the
+   * shutdown.
+   */
   #delaysNode(passage: ProxiedConnection): boolean {
     const drain = this.#drainOf(passage)
     const { silentMs, exchangeMs } = activityOf(passage.socket)

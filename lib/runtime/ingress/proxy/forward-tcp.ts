@@ -1,3 +1,4 @@
+/** Forwards a TCP connection that the node's proxy has accepted to a task, optionally with a PROXY protocol header. */
 import type { Socket } from 'node:net'
 import type { Port } from '../../../model/traffic/port.js'
 import type { ServiceDestination } from '../destination.js'
@@ -6,7 +7,10 @@ import { peek } from './peek.js'
 import { type ConnectionAddresses, parseProxyHeader, plainAddress, proxyHeader } from './proxy-protocol.js'
 import { resetConnection, splice } from './splice.js'
 
-/** A balancer sends its header at once. Without one, a protocol in which the server speaks first begins this much later. */
+/**
+ * How long to wait for a trusted load balancer's PROXY header, which it sends at once. Without one, a protocol in which the
+ * server speaks first begins this much later.
+ */
 const headerMs = 1_000
 
 /** Passes a client to a task. The client is reset if no task accepts. @param first Bytes that the task gets before the client's. */
@@ -28,7 +32,10 @@ export function forwardTcp(
   )
 }
 
-/** Names the client to the task in a PROXY header. The header of a trusted proxy is replaced, and its addresses are kept. */
+/**
+ * Forwards a client, and sends its address to the task in a PROXY header. The header of a trusted proxy is replaced, but its
+ * addresses are kept.
+ */
 export async function forwardWithHeader(
   context: ProxyContext,
   client: Socket,

@@ -1,6 +1,9 @@
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 
-/** The services whose new requests and connections have to wait. */
+/**
+ * The proxy's active holds. A hold, requested by the leader, makes a service's new requests and connections wait until it is
+ * lifted or expires.
+ */
 export class TrafficHolds {
   readonly #held = new Map<string, { readonly ended: Deferred<void>; readonly timer: NodeJS.Timeout; readonly untilMs: number }>()
   readonly #observers = new Set<(service: string) => void>()

@@ -1,4 +1,4 @@
-/** Tells the leader for how long services have been unused at this node. */
+/** Computes how long services have been unused at this node, from which the leader decides whether to scale them to zero. */
 import type { DirectConnections } from './drains.js'
 import type { SleepingServices } from './sleeping-services.js'
 
@@ -7,7 +7,10 @@ interface IdleDeps {
   readonly local: { readonly all: ReadonlyMap<string, { readonly service: string }>; idleMs(service: string): number }
 }
 
-/** A direct connection counts too. It stays open when its service is given `min: 0` later, and passes no proxy. */
+/**
+ * Direct connections, which the kernel forwards without the proxy, count as use too. One may still be open from before its
+ * service was given `min: 0`.
+ */
 export async function idleMsOf(
   { sleepers, local }: IdleDeps,
   direct: Pick<DirectConnections, 'directActivityOf'>,

@@ -1,4 +1,7 @@
-/** Decides when a proxy's process ends: with its peer, or for a kept proxy with the last container that the peer has left. */
+/**
+ * Decides when the proxy process exits. Normally it exits with its peer. After `outlive`, it keeps serving the containers that a
+ * stopped peer has left running, and listens on a Unix socket through which the next peer attaches to it.
+ */
 import { closeSync, existsSync, openSync } from 'node:fs'
 import type { Server } from 'node:net'
 import { type IpcPort, openChannel, type RemoteCall } from '../channel.js'
@@ -35,7 +38,10 @@ interface LifetimeCalls {
 
 export type ProxyCalls = NodeProxy & LifetimeCalls
 
-/** The address of an ended container stays in use for at most this long. Within this time no other process gets its number. */
+/**
+ * How often a proxy without a peer checks for exited containers, whose addresses stay in use until then. No pid is reused within
+ * this time.
+ */
 const checkIntervalMs = 500
 
 export class ProxyLifetime {
@@ -44,6 +50,7 @@ export class ProxyLifetime {
   readonly #startedAt = process.hrtime.bigint()
   #peer: RemoteCall<PeerCalls> | undefined
   #persistence: { readonly server: Server; readonly path: string; readonly build: string } | undefined
+  /** Set while no peer is attached. */
   #alone: { readonly sinceMs: number; readonly hadContainers: boolean } | undefined
   #outliving: Promise<void> | undefined
   #isEnding = false
@@ -103,7 +110,7 @@ export class ProxyLifetime {
     this.#persistence = { server, path, build }
     this.#proxy.prepareToOutlive()
     setInterval(() => this.#check(), checkIntervalMs)
-    // A kept proxy has no standard error, because it would hold open the pipe of a peer that has ended.
+    // Replace stderr with /dev/null. Otherwise the proxy would hold the peer's pipe open after the peer has exited.
     closeSync(2)
     openSync('/dev/null', 'w')
     process.once('uncaughtException', (error) => {

@@ -1,4 +1,7 @@
-/** Keeps the wanted ports open. A port that cannot be opened is tried again until it is no longer wanted. */
+/**
+ * Keeps the proxy's listening ports open. Each part of the proxy (an owner, such as `http`) declares the ports that it wants, and
+ * a port that cannot be bound is retried until it is no longer wanted.
+ */
 import type { Socket as UdpSocket } from 'node:dgram'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
@@ -13,9 +16,11 @@ import type { ListeningSockets } from './sockets.js'
 import { ignoreError, resetConnection } from './splice.js'
 
 export interface DesiredListener extends PortClaim {
-  /** Any peer of the cluster on this host may serve the port for the others. */
+  /**
+   * True for a public port. If several peers of the cluster run on this host, whichever holds the port's lock serves it for all.
+   */
   readonly isShared: boolean
-  /** Whether anything on this public port works, given a test for a service's id. */
+  /** Whether this public port still serves anything, given a test of whether a service can be reached. */
   works?(isServed: (service: string) => boolean): boolean
   /** Called while the port is suspended, to send its remaining clients elsewhere. */
   dismissClients?(): void

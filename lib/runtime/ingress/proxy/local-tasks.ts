@@ -1,6 +1,7 @@
 /**
- * The tasks of this node. Every proxied connection to a task passes here, whichever node accepted it. So once a task is taken
- * out, no node can send it anything new, and the count of its connections is exact.
+ * The proxy's table of the tasks on its own node, through which it connects to them. Every proxied connection to such a task
+ * passes here, whichever node accepted it. So once a task is removed, no node can send it anything new, and the count of its
+ * connections is exact.
  */
 import { createSocket } from 'node:dgram'
 import { isIPv6, Socket } from 'node:net'
@@ -70,7 +71,11 @@ export class LocalTasks {
     return task
   }
 
-  /** The stream emits `connect`, or closes with the reason in `errored`. @throws {Error} if there is no such task or port */
+  /**
+   * Connects to a task. The stream emits `connect`, or closes with the reason in `errored`.
+   * @param isSibling The client is a task of the same service, which may connect before this task is ready.
+   * @throws {Error} if there is no such task or port
+   */
   connect(id: string, ref: PortRef, carries: TrafficKind, isSibling = false): Duplex {
     const task = this.#tasks.get(id) ?? (isSibling ? this.#starting(id) : undefined)
     if (task === undefined) throw new Error(`task ${id} takes no connections`)
@@ -82,7 +87,10 @@ export class LocalTasks {
     return socket
   }
 
-  /** No drain waits for these connections. They link the members of a cluster, and last as long as their tasks. */
+  /**
+   * A stand-in for a container that is still starting. No drain waits for its connections, which link the members of a clustered
+   * app and last as long as their tasks.
+   */
   #starting(id: string): ConnectedTask | undefined {
     const ownHost = this.startingHostOf(id)
     return ownHost === undefined ? undefined : { service: '', ports: [], ownHost, open: new OpenConnections() }

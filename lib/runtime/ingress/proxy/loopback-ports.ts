@@ -1,4 +1,8 @@
-/** The proxy's side of names for processes and apps: the ports behind SKEIN_SVC_, and the gateway of the app's HTTP clients. */
+/**
+ * The proxy's ports on 127.0.0.1, through which process tasks and an app that embeds the peer reach services. Each address in a
+ * `SKEIN_SVC_` variable forwards to one service. The gateway is a single port for the app's HTTP clients, which name their
+ * destination in a first line of JSON.
+ */
 import { randomUUID, timingSafeEqual } from 'node:crypto'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import { messageOf } from '../../../base/errors.js'
@@ -26,7 +30,7 @@ export class LoopbackPorts implements ProxyPart {
   constructor(context: ProxyContext, left: (task: string) => void) {
     this.#context = context
     context.dialer.onLeave((task) => this.#gateway && context.catalog.task(task)?.state !== 'starting' && left(task))
-    // Requests on the app's kept connections would pass the hold.
+    // When the leader pauses a service's traffic (a hold), the app must drop its keep-alive connections, which would bypass it.
     context.dialer.holds.onBegin((service) => {
       if (this.#gateway !== undefined) for (const { id } of context.catalog.tasksOf(service)) left(id)
     })

@@ -1,4 +1,10 @@
-/** The proxy of one node. Its public methods are the calls that its peer makes. */
+/**
+ * The top-level object of a node's proxy process. It wires together published ports, HTTP routes, service names and the tunnels
+ * to other nodes' proxies. Its public methods are the calls that the peer makes over IPC.
+ *
+ * A persistent proxy keeps serving while its peer is down ("away"). To be replaced, a proxy hands its listening sockets to a
+ * successor and retires: it then only finishes its open connections.
+ */
 
 import type { Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
@@ -70,7 +76,10 @@ export interface PeerCalls {
 
 export type ProxyMetrics = Readonly<Record<string, number | Readonly<Record<string, number>>>>
 
-/** What a restarted peer reads back from a kept proxy. It serves until the peer has a session and has found its containers. */
+/**
+ * What a restarted peer reads back from a persistent proxy. The peer relies on it until it has reconnected to the leader and
+ * found its containers.
+ */
 export interface ProxyState {
   readonly catalog: CatalogUpdate
   readonly tasks: ReadonlyMap<string, LocalTask>
@@ -78,7 +87,10 @@ export interface ProxyState {
   readonly addresses: readonly LocalAddress[]
 }
 
-/** In a cluster with at most this many other nodes, a kept proxy opens all tunnels in advance. Without its peer it can open none. */
+/**
+ * In a cluster with at most this many other nodes, a persistent proxy opens all tunnels in advance, because without its peer it
+ * can open none.
+ */
 const meshNodesMax = 32
 /** A retired proxy can still answer datagrams for this long. It covers a forwarded DNS query. */
 const repliesMs = 5_000
@@ -192,7 +204,10 @@ export class NodeProxy {
     return this.#loopback.openGateway()
   }
 
-  /** The drain barrier. Each node confirms by closing its connections to the task; a dead node's tunnel closes by itself. */
+  /**
+   * Tells all nodes that a local task is draining, and resolves when it may be stopped. Each node confirms by closing its
+   * connections to the task; a dead node's tunnel closes by itself.
+   */
   async drain(task: string): Promise<void> {
     const closed = this.#drains.ofTask(task)
     this.#announce(task, 'draining')
@@ -200,7 +215,10 @@ export class NodeProxy {
     await closed
   }
 
-  /** Any response shows that the proxy is not frozen. The proxy of an earlier release names no ports. */
+  /**
+   * The peer's liveness check: any response shows that the proxy is not frozen. Returns the closed ports, which the proxy of an
+   * earlier release does not report.
+   */
   ping(): readonly ClosedPort[] | undefined {
     return closedPortsOf(this.#context.listeners.shared(), this.#http.ports.http, this.#http.unopened())
   }
@@ -235,7 +253,8 @@ export class NodeProxy {
 
   async answerLeader(request: ProxyRequest): Promise<ProxyResponse> {
     const response = await handleLeaderRequest(this.#context, this.#http, this.#virtual, request)
-    if (request.type === 'hold') await this.#virtual.settle() // a direct connection would pass the hold
+    // connections that bypass the proxy would escape the hold
+    if (request.type === 'hold') await this.#virtual.settle()
     return response
   }
 
@@ -244,11 +263,15 @@ export class NodeProxy {
     this.#traffic.countRequests(byTask)
   }
 
+  /** Closes the tunnels to nodes that were removed from the cluster. */
   dismiss(nodes: readonly string[]): void {
     for (const node of nodes) this.#tunnels.close(node)
   }
 
-  /** From now on the proxy provides in advance for what it cannot get without its peer. */
+  /**
+   * Makes the proxy persistent. From now on it loads code and opens tunnels in advance, because it may be unable to without its
+   * peer.
+   */
   prepareToOutlive(): void {
     this.#isPersistent = true
     loadParser()
@@ -281,7 +304,10 @@ export class NodeProxy {
       if (!isStarting && !isRunning(running?.pid)) this.setContainer(id, undefined).catch(ignoreError) // nobody can be told
   }
 
-  /** See `closesDeadPorts`. Called repeatedly, so a port opens again when a tunnel returns. */
+  /**
+   * While the peer is down, closes the public ports behind which no task is reachable; see `closesDeadPorts`. Called repeatedly,
+   * so a port opens again when a tunnel returns.
+   */
   closeDeadPorts(aloneMs: number): void {
     const { catalog, balancer, local, listeners } = this.#context
     const closes = closesDeadPorts({ aloneMs, hasOtherNodes: (this.#otherNodes?.addresses.size ?? 0) + this.#tunnels.size > 0 })
@@ -388,7 +414,10 @@ export class NodeProxy {
     for (const part of this.#parts) part.refresh()
   }
 
-  /** Another node prefers its newest tunnel, so a retired proxy that dialled would draw new connections. */
+  /**
+   * The tunnels to keep open, by node. A retired proxy opens none: other nodes prefer their newest tunnel, so it would attract
+   * new connections.
+   */
   #wantedTunnels(): ReadonlyMap<string, string> {
     const { local, catalog } = this.#context
     if (this.#otherNodes === undefined || this.#phase !== 'serving') return new Map()
@@ -411,7 +440,10 @@ export class NodeProxy {
     if (this.#away.size > 0) this.updateCatalog({ isComplete: false, services: [], tasks: [...this.#away.values()], removed: [] })
   }
 
-  /** The failure detector watches peers. A proxy that has outlived its peer is not silent. */
+  /**
+   * Tells the balancer which nodes are unresponsive. The failure detector only watches peers, so a node whose proxy still serves
+   * without its peer is exempt.
+   */
   #evaluateSilence(): void {
     const { silentNodes = new Set<string>() } = this.#otherNodes ?? {}
     const serving = new Set([...this.#away.values()].flatMap(({ node }) => (this.#reaches(node) ? node : [])))
@@ -434,7 +466,8 @@ export class NodeProxy {
           stream.destroy(error as Error)
         }
       },
-      // A node speaks only for its own tasks. A task of a removed service has left the catalog, but may still drain.
+      // A node's notices count only for its own tasks. Unknown tasks are accepted, because a task of a removed service has left
+      // the catalog but may still drain.
       notice: (task, notice) => (catalog.task(task)?.node ?? node) === node && this.#heed(task, notice),
       malformed: () => counters.add('malformed_frames'),
     }

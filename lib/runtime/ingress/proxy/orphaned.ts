@@ -1,4 +1,7 @@
-/** What a kept proxy does without its peer. Pure. */
+/**
+ * The rules for a proxy process that has outlived its peer: how long it keeps running, and when it closes its ports. `aloneMs` is
+ * the time since the peer disconnected. Pure.
+ */
 import { peerRestartWaitMs } from '../../../model/tasks/outliving.js'
 
 export interface OrphanedProxyState {
@@ -11,12 +14,15 @@ export interface OrphanedProxyState {
   readonly aloneMs: number
 }
 
-/** A node that only passes clients on has no container to end with. It serves for as long as the cluster waits for a peer. */
+/**
+ * Whether the proxy keeps running: as long as a container of its node does. On a node that only forwards clients to other nodes,
+ * it runs for as long as the cluster waits for a peer to restart.
+ */
 export function staysAlone({ containers, hadContainers, servesOtherNodes, aloneMs }: OrphanedProxyState): boolean {
   return containers > 0 || (!hadContainers && servesOtherNodes && aloneMs < peerRestartWaitMs)
 }
 
-/** A peer's restart is shorter, and its clients are better held than refused. */
+/** Longer than a peer's restart, during which clients are better kept waiting than refused. */
 const closeAfterMs = 10_000
 
 /**

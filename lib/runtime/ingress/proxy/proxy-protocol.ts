@@ -11,9 +11,9 @@ export interface ConnectionAddresses {
 
 export interface ProxyHeader {
   readonly sizeBytes: number
-  /** Absent if the balancer speaks for itself, as in a health check. */
+  /** The original connection's addresses. Absent for the load balancer's own connections, such as health checks. */
   readonly ends?: ConnectionAddresses
-  /** The balancer has ended the client's TLS. */
+  /** The load balancer has terminated the client's TLS. */
   readonly isSecure?: boolean
 }
 

@@ -1,4 +1,7 @@
-/** Listens on the ingress ports of all services, and on the host-mode ports that local processes do not open themselves. */
+/**
+ * The part of the proxy that serves published ports. Every node listens on the ingress-mode ports of all services, as in Swarm's
+ * routing mesh. It also listens on the host-mode ports that its own process tasks do not open themselves.
+ */
 
 import type { CatalogService } from '../../../model/traffic/catalog.js'
 import { formatClaim, type Port, type PortClaim, type TaskPort } from '../../../model/traffic/port.js'

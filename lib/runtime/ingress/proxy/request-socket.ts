@@ -3,8 +3,8 @@ import { Socket } from 'node:net'
 type Done = (error?: Error | null) => void
 
 /**
- * A connection to a task that reads on after a failed write. A server may refuse an upload and close without reading it. Its
- * answer then still waits in the kernel, and a plain socket would discard that response with the write's error.
+ * A connection to a task that keeps reading after a failed write. A server may reject an upload and close without reading it. Its
+ * response then still waits in the kernel, and a plain socket would discard it because of the write's error.
  */
 export class RequestSocket extends Socket {
   #failure: NodeJS.ErrnoException | undefined

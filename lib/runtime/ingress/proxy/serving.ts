@@ -1,4 +1,7 @@
-/** Whether a balancer should send clients to this node, evaluated by its ports. Pure. */
+/**
+ * Decides from the state of the proxy's public ports whether an external load balancer should send clients to this node, and
+ * lists the ports that are not open. Pure.
+ */
 import { type ClosedPort, closedPortsMax, publishedName } from '../../../model/traffic/closed-port.js'
 import type { SharedPort } from './listeners.js'
 

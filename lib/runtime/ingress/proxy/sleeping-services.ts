@@ -1,4 +1,9 @@
-/** Keeps the clients of services that may sleep waiting for a task, and asks the leader to wake those services. */
+/**
+ * The proxy's side of scale-to-zero. A sleeping service has no tasks, so its clients are queued here while the proxy asks the
+ * leader to wake it. Once a task is ready, one client at a time tries it, and the first success releases them all.
+ *
+ * It also tracks how long each service has been unused at this node, from which the leader decides when to put it to sleep.
+ */
 import { messageOf } from '../../../base/errors.js'
 import type { Catalog } from '../../discovery/index.js'
 
@@ -54,7 +59,7 @@ export class SleepingServices {
     this.#usedAtMs.set(service, nowMs)
   }
 
-  /** A connection is on its way to a task, whose node cannot count it yet. */
+  /** Counts a connection attempt as use of the service, because the task's node cannot see it yet. */
   recordAttempt(service: string, attempt: Promise<unknown>): void {
     if (this.#catalog.service(service)?.wakeTimeoutMs === undefined) return
     this.#attempts.set(service, (this.#attempts.get(service) ?? 0) + 1)
@@ -67,7 +72,10 @@ export class SleepingServices {
     attempt.then(end, end)
   }
 
-  /** The leader is about to put the service to sleep. The hold ends with the present tasks, or after `forMs`. */
+  /**
+   * Makes new clients wait, because the leader is about to put the service to sleep. The hold ends when the current tasks are no
+   * longer ready, or after `forMs`.
+   */
   hold(service: string, forMs: number): void {
     const tasks = new Set(this.#catalog.tasksOf(service).map(({ id }) => id))
     this.#holds.set(service, { tasks, untilMs: performance.now() + forMs })
@@ -103,7 +111,7 @@ export class SleepingServices {
     return new Promise((resume) => queue.waiters.add({ untilMs, client, resume }))
   }
 
-  /** A task has accepted a connection, so all clients go on. */
+  /** Resumes all waiting clients: a task has accepted a connection, or the service was stopped or removed. */
   release(service: string): void {
     const queue = this.#queues.get(service)
     if (queue === undefined) return
@@ -140,7 +148,8 @@ export class SleepingServices {
       performance.now() < queue.nextRequestAtMs
     )
       return
-    // An earlier wake could overtake the order to stop these tasks, and offer them to the clients again.
+    // Wait until the old tasks are no longer ready. An earlier wake request could overtake the order to stop them, and offer them
+    // to clients again.
     if (this.#catalog.ready(service).length > 0) return
     queue.nextRequestAtMs = undefined
     void this.#wake(service)

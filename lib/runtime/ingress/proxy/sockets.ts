@@ -1,6 +1,6 @@
 /**
- * The listening sockets of a proxy. A successor gets the very same sockets, so the kernel's queue of new clients passes to it
- * and nobody is refused.
+ * Opens and tracks a proxy's listening sockets, so that they can be handed to a new proxy process that replaces it. That
+ * successor gets the very same sockets, including the kernel's accept queue, so no client is refused.
  */
 import type { Socket as UdpSocket } from 'node:dgram'
 import type { Server } from 'node:net'

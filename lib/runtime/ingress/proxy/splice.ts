@@ -1,3 +1,7 @@
+/**
+ * Pipes two connections into each other (a splice), such as a client's and a task's. It records when data last flowed, so that
+ * connection draining can tell idle connections from busy ones.
+ */
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { ConnectionActivity } from './drain-rules.js'

@@ -1,4 +1,7 @@
-/** Sends the proxy's traffic to its peer. A proxy without traffic sends nothing. */
+/**
+ * Sends the proxy's request and connection counts, by service and task id, to the peer process once a second. A proxy without
+ * traffic sends nothing.
+ */
 
 import { parseTaskId } from '../../../model/tasks/task.js'
 import type { TrafficSample } from '../../../model/tasks/usage.js'
@@ -18,6 +21,7 @@ export class TrafficReports {
     this.#send = send
   }
 
+  /** Adds the requests that the embedding app has sent over keep-alive connections, which the proxy cannot count itself. */
   countRequests(byTask: ReadonlyMap<string, number>): void {
     for (const [task, requests] of byTask)
       for (const id of [task, parseTaskId(task)?.service ?? task]) {

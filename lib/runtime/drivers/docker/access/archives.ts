@@ -19,7 +19,10 @@ export function containerFiles(engine: Engine, inspected: Dockerode.ContainerIns
     ...[...kernelMounts, ...Object.keys(HostConfig.Tmpfs ?? {})].map((Destination) => ({ Destination, Type: 'tmpfs', RW: true })),
     ...Mounts,
   ].sort((a, b) => b.Destination.length - a.Destination.length)
-  /** The engine would read or write what lies beneath a file system in memory, and report success. */
+  /**
+   * The mount that contains the path. Throws for a tmpfs, because the engine would read or write the directory underneath it and
+   * report success.
+   */
   const mountOf = (path: string) => {
     const mount = mounts.find(({ Destination }) => `${posix.resolve(path)}/`.startsWith(`${posix.resolve(Destination)}/`))
     if (mount?.Type !== 'tmpfs') return mount

@@ -39,7 +39,7 @@ export async function buildImage(ledger: ImageLedger, job: BuildJob): Promise<vo
   const dockerfile = await withFrontend(job, await dockerfileOf(job, entries))
   const info = readDockerfile(dockerfile, settings.args, settings.target)
   await runBuilder(job, dockerfile, info, entries)
-  // The classic builder pulls for itself, so the bases are only now sure to be there.
+  // The classic builder pulls base images itself, so they are certain to exist only now.
   for (const { image } of info.bases) {
     try {
       const base = await inspectImage(engine, image, signal)
@@ -63,7 +63,7 @@ async function runBuilder(
   // BuildKit keeps no base image, so the next build would need the registry again.
   for (const base of info.bases) {
     const failure = await fetchImage(job, base.image, platformOf(base, settings))
-    // Otherwise the builder decides, because the name may mean something else to it.
+    // Without `pull`, leave the failure to the builder, which may resolve the name differently.
     if (failure !== undefined && settings.pull) throw new Error(failure)
   }
   try {
@@ -84,7 +84,10 @@ export async function dockerfileOf({ settings }: BuildJob, entries: readonly Con
   return await text(Readable.from(file.content()))
 }
 
-/** Docker's own frontend is only a newer version of the engine's parser, so a build goes on without it. */
+/**
+ * Pulls the image that a `# syntax=` line names. If that fails for Docker's own frontend, which is only a newer version of the
+ * engine's parser, the line is dropped and the build continues.
+ */
 async function withFrontend(job: BuildJob, dockerfile: string): Promise<string> {
   const { frontend = '' } = readDockerfile(dockerfile)
   const reference = readImage(frontend)

@@ -1,3 +1,8 @@
+/**
+ * Runs image builds on this node's Docker engine for remote clients. A client starts a build, uploads the context in pieces and
+ * polls the output. The image is then tagged, and optionally pushed to a registry or saved as layers for the cluster's own image
+ * store. A tenant is a namespace other than `default`; its images get namespace-scoped names on the shared engine.
+ */
 import { open } from 'node:fs/promises'
 import { addAbortSignal, PassThrough } from 'node:stream'
 import { deferred } from '../../../../base/async/deferred.js'
@@ -46,7 +51,7 @@ class Build {
   #end: BuildOutput['end']
   #done: Promise<void> = Promise.resolve()
 
-  /** Resolves when the build has ended, with what it left for the cache. Never rejects. */
+  /** Resolves when the build has ended, with the ids of the classic builder's stage images. Never rejects. */
   async run(deps: BuildDeps, order: StartBuildParams): Promise<readonly string[]> {
     this.#done = this.#run(deps, order)
     await this.#done
@@ -209,7 +214,7 @@ async function withHelpedLogins({ helpers }: BuildDeps, order: StartBuildParams,
 /** A build is cancelled when its client has not called for this long. */
 const abandonedMs = 120_000
 const buildsMax = 32
-/** The share of one namespace other than `default`. */
+/** The limit for each namespace other than `default`. */
 const buildsOfTenantMax = 4
 /** A stopping peer waits this long for the cache of its last build to be recorded. */
 const trimAtCloseMs = 5_000

@@ -1,4 +1,7 @@
-/** Decides which remains of earlier builds are removed. Pure. */
+/**
+ * Decides which BuildKit cache records and classic-builder stage images of earlier builds to delete, so that builds do not fill
+ * the engine's disk. Pure.
+ */
 
 /** What one build added to the engine. */
 export interface CacheGeneration {
@@ -74,7 +77,10 @@ export function planCache(
   return plan
 }
 
-/** Sooner, most deploys would build everything again. Later, small disks would fill. */
+/**
+ * Superseded records are pruned once they reach either limit. With lower limits, most deploys would rebuild everything; with
+ * higher ones, small disks would fill.
+ */
 const flushAt = { bytes: 2 * 1024 ** 3, records: 1_000 }
 
 /**

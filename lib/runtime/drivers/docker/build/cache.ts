@@ -1,4 +1,7 @@
-/** Bounds what skein's builds leave in the engine. Its list lies in the peer's directory, so it outlasts a restart. */
+/**
+ * Limits the build cache that skein's builds leave in the Docker engine. What each build added (a "generation") is listed in a
+ * file in the peer's data directory, so the list survives a restart.
+ */
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'

@@ -1,4 +1,4 @@
-/** Decides which of an engine's builders gets a Dockerfile. Pure. */
+/** Decides whether BuildKit or Docker's classic builder builds a Dockerfile, and when to fall back to the classic one. Pure. */
 import type { BaseImage, DockerfileInfo } from '../../../../model/data/dockerfile.js'
 import type { BuildSettings } from '../../../../model/data/image-build.js'
 import { type EngineVersion, isPodman, minorOf } from '../engine.js'

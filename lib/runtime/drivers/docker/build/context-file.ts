@@ -1,4 +1,7 @@
-/** Holds a build's tar archive in a file without a name. BuildKit asks for its entries in any order. */
+/**
+ * Stores a build context's tar archive in an unlinked temporary file and indexes it, because BuildKit requests its entries in any
+ * order.
+ */
 
 import { randomUUID } from 'node:crypto'
 import { type FileHandle, open, unlink } from 'node:fs/promises'
@@ -57,7 +60,10 @@ export class ContextFile {
     return this.#read(0, this.#sizeBytes)
   }
 
-  /** The archive with a further file before its entries, another after them, and without one. Call `entries` first. */
+  /**
+   * The archive with `first` added before its entries and `last` after them, and with the path `without` left out. Call `entries`
+   * first.
+   */
   async *archiveBetween(first: SmallFile, last: SmallFile, without: string | undefined): AsyncGenerator<Buffer> {
     yield tarOf(first)
     for (const [index, { path, at }] of this.#ends.entries()) {

@@ -1,4 +1,7 @@
-/** Builds of one name take turns with that name. An engine pushes a name and not an id, and containerd's store fails two moves at once. */
+/**
+ * A lock per image name, so that concurrent builds tag and push that name one at a time. The engine pushes by name and not by id,
+ * and containerd's image store fails if a tag is moved twice at once.
+ */
 import { abortable } from '../../../../base/async/abort.js'
 import { canonicalImage, parseImage } from '../../../../model/data/image.js'
 import type { Engine } from '../engine.js'
@@ -15,7 +18,7 @@ export async function withNameLock<T>(engine: Engine, image: string, signal: Abo
   return await own
 }
 
-/** Call this while holding the name's lock. */
+/** Tags the image `ref` as `image`. Call this while holding the name's lock. */
 export async function giveName(engine: Engine, ref: string, image: string, signal: AbortSignal): Promise<void> {
   const { registry, repository, tag } = parseImage(image)
   await engine.call('POST', `/images/${ref}/tag`, { query: { repo: `${registry}/${repository}`, tag }, signal })

@@ -1,6 +1,7 @@
 /**
- * Builds and pushes for a namespace. The classic builder does the work, because BuildKit runs commands only on the default bridge
- * or in the host's network.
+ * Builds and pushes images for a tenant (an isolated namespace) on a Docker engine that it shares with others. Its base images
+ * get namespace-scoped names, and its build steps run by default on an isolated network. That needs the classic builder, because
+ * BuildKit runs commands only on the default bridge or in the host's network.
  */
 import { randomUUID } from 'node:crypto'
 import type Dockerode from 'dockerode'
@@ -85,7 +86,7 @@ async function fetchBase({ cluster, ledger }: TenantDeps, job: BuildJob, { image
  */
 export async function underPublicName<T>(engine: Engine, id: string, image: string, push: () => Promise<T>): Promise<T> {
   const marker = pushingMarkerTag(image)
-  // A cancelled build must still take the name away.
+  // Use a signal that never aborts, because a cancelled build must still remove the name.
   const signal = new AbortController().signal
   if ((await inspectImage(engine, image, signal)) !== undefined)
     throw new Error(`the push failed: the name ${image} is in use on this node; choose another tag`)

@@ -1,6 +1,7 @@
 /**
- * Rewrites a namespace's Dockerfile so that the builder can find only that namespace's images. Each instruction is written anew on
- * one line, so that the engine cannot read a `FROM` or a `--from` where this file has read none. Pure.
+ * Rewrites the Dockerfile of an isolated namespace so that the build can use only that namespace's images on the shared engine.
+ * Each instruction is re-emitted on one line, so that the engine's parser cannot find a `FROM` or a `--from` that this parser
+ * missed. Pure.
  */
 import { type BaseImage, type DockerfileInstruction, expandArgs, readInstructions } from '../../../../model/data/dockerfile.js'
 import { readImage } from '../../../../model/data/image.js'
@@ -15,7 +16,7 @@ export interface ConfinedDockerfile {
   readonly bases: readonly BaseImage[]
 }
 
-/** These flags only make a build faster. */
+/** These flags only make a build faster, so they are dropped. */
 const dispensableFlag = /^--(?:link(?:=true|=false)?$|mount=(?:.*,)?type=cache(?:,|$))/
 const knownFlags: Readonly<Record<string, RegExp>> = {
   FROM: /^--platform=/,
@@ -23,11 +24,11 @@ const knownFlags: Readonly<Record<string, RegExp>> = {
   ADD: /^--chown=/,
   HEALTHCHECK: /^--/,
 }
-/** Printable ASCII without quotes and escapes. The engine takes further characters for spaces. */
+/** Printable ASCII without quotes and escapes. The engine treats some other characters as spaces. */
 const plainFlag = /^[!#-&(-[\]-_a-~]+$/
 const plainStart = /^[!-,.-~]/
 
-/** @throws {Error} with the line of what a namespace's build cannot have */
+/** @throws {Error} with the line number, if the file uses something that a namespace's build does not allow */
 export function confineDockerfile(dockerfile: string, settings: BuildSettings, owner: Scoped): ConfinedDockerfile {
   const { instructions, escape: continuation } = readInstructions(dockerfile)
   const values = new Map(Object.entries(settings.args ?? {}))
@@ -89,7 +90,10 @@ function flagsOf({ line, name, flags, rest, hasHeredoc, isTrigger }: DockerfileI
   )
 }
 
-/** The engine fetches a URL itself, from the node's network. Only the last word is certainly no source. */
+/**
+ * True if an `ADD` may have a URL as a source. The engine would fetch it from the node's own network. Only the last word is
+ * certainly not a source.
+ */
 function mayDownload(rest: string): boolean {
   return /[$:\\`]/.test(rest.startsWith('[') ? rest : rest.replace(/ [!-~]+$/, ''))
 }

@@ -1,4 +1,10 @@
-/** Answers the leader's calls about moving and copying data. Loaded on first use. */
+/**
+ * The Docker driver's handlers for the leader's calls that inspect, move, snapshot, import and delete volume data on this node.
+ * Loaded on first use.
+ *
+ * A transfer copies the data in passes, and has a session on the sending and on the receiving node. `places` are its volumes and
+ * host paths. A helper container accesses the files as root.
+ */
 
 import { copyVolumeOf, metadataVolumeOf } from '../../../../model/data/copy-volume.js'
 import { databaseMarkers } from '../../../../model/data/database-markers.js'
@@ -69,7 +75,10 @@ export class DockerData {
     return null
   }
 
-  /** For a peer that cannot read the engine's files itself. The volumes must exist. */
+  /**
+   * Summarises the volumes' contents through a helper container, for a peer that cannot read the engine's files itself. The
+   * volumes must exist.
+   */
   async peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly DirectorySummary[]> {
     const locations = volumes.map((source) => ({ source }))
     return JSON.parse(String(await this.#once('peek', locations, signal))) as readonly DirectorySummary[]
@@ -126,7 +135,7 @@ export class DockerData {
     const [user] = await containersAt(engine, places, 'any')
     if (user !== undefined) throw new Error(`the container ${nameOf(user)} uses it`)
     const paths = places.filter(({ source }) => volumeAt(source) === undefined)
-    // A copy that is half deleted must not pass for a complete one.
+    // Delete a snapshot's metadata first, so that a half-deleted snapshot cannot be mistaken for a complete one.
     if (places.some(({ source }) => source === copyVolumeOf(id))) await removeVolume(engine, metadataVolumeOf(id), signal)
     if (paths.length > 0) await this.#once('clear', paths, signal)
     for (const name of new Set(places.flatMap(({ source }) => volumeAt(source) ?? []))) {

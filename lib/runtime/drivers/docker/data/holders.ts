@@ -1,6 +1,6 @@
 /**
- * Docker counts a volume as unused unless a container mounts it, and a stopped service has no container. So each of its volumes
- * gets one that is never started, which keeps `docker volume prune` away.
+ * Protects the volumes of stopped services from `docker volume prune`. Docker counts a volume as unused unless a container mounts
+ * it, and a stopped service has no container. So each of its volumes gets a "holder" container that is never started.
  */
 import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { type Engine, ignoreStatuses } from '../engine.js'

@@ -1,4 +1,8 @@
-/** The receiving end of a transfer. */
+/**
+ * The receiving node's side of a volume move, snapshot or restore. It first sends the sender a list of the files that it already
+ * has, and then receives only the changes, in passes that the leader orders. A helper container (the "mover") writes the files as
+ * root.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../../../base/errors.js'
 import { withFailedNode } from '../../../../model/legacy-text/errors.js'
@@ -13,14 +17,14 @@ export class IncomingTransfer extends TransferSession {
   readonly #passes = new Map<number, PassReport>()
   #queueTail: Promise<void> = Promise.resolve()
   #current: PassReport = { doneBytes: 0, totalBytes: 0 }
-  /** The ticket of the sender that knows what is here. */
+  /** The ticket of the sending session that has received this side's file list. */
   #taught: string | undefined
 
   constructor(deps: DataSessionDeps, id: string, locations: readonly DataPlace[]) {
     super(deps, locations, 'write', () => createVolumes(deps.engine, deps.cluster, id, locations))
   }
 
-  /** A pass that an earlier leader began goes on, and the new one then has little to do. */
+  /** Queues a pass. One that an earlier leader began continues, and the new pass then has little to do. */
   start(order: Order): void {
     this.#queueTail = this.#queueTail.then(async () => {
       const outcome = await this.#pass(order).catch(async (error: unknown) => {
@@ -63,7 +67,7 @@ export class IncomingTransfer extends TransferSession {
     for await (const change of changesIn(
       this.run({ type: 'receive', bytesMax }, this.ended, host.read(from, { pass }, this.ended)),
     )) {
-      // Only the first pass is worth watching.
+      // Report progress only for the first pass.
       if (change.type === 'progress' && this.#passes.size === 0)
         this.#current = { doneBytes: change.doneBytes, totalBytes: Math.max(change.doneBytes, change.totalBytes) }
       if (change.type === 'warning') outcome.warning = change.text

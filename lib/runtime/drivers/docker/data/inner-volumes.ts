@@ -1,4 +1,7 @@
-/** Finds the slots' volumes that lie inside the locations of a transfer. */
+/**
+ * Finds the "inner" volumes of a volume transfer. If an image declares a VOLUME inside another mount, the replica (slot) has a
+ * separate volume there, whose data must be copied together with that mount.
+ */
 import { randomUUID } from 'node:crypto'
 import { scopedOf } from '../../../../model/tenants/scope.js'
 import type { DataPlace } from '../../engine-data.js'
@@ -6,8 +9,8 @@ import type { Engine } from '../engine.js'
 import { chooseVolumes, volumesOfSlot } from '../slot-volumes.js'
 
 /**
- * By its path in the mirror, the volume that the slot's next container would get. For a write, a missing volume is created. For a
- * read it is left out, because the slot has not run here.
+ * Maps each inner path, as `LOCATION_INDEX/PATH`, to the volume that the slot's next container would get. For a write, a missing
+ * volume is created. For a read it is left out, because the slot has not run here.
  */
 export async function innerVolumesOf(
   { engine, node, cluster }: { readonly engine: Engine; readonly node: string; readonly cluster: string },

@@ -1,4 +1,7 @@
-/** The volumes and containers at the locations of a transfer. */
+/**
+ * Checks and creates the Docker volumes that a move, snapshot or restore copies, and finds the containers that mount them. A
+ * location's `source` is a volume name or a host path. A `PermanentMirrorError` is a failure that a retry cannot fix.
+ */
 import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { isWithin } from '../../../../model/data/transfer.js'
@@ -14,13 +17,20 @@ export function volumeAt(source: string): string | undefined {
   return isPath(source) ? undefined : source
 }
 
-/** The engine would create a missing volume for the mover, and its emptiness would be copied. @throws {PermanentMirrorError} */
+/**
+ * Throws if a volume is missing. The engine would otherwise create it for the container that copies the data, and an empty volume
+ * would be copied.
+ * @throws {PermanentMirrorError}
+ */
 export async function requireVolumes(engine: Engine, locations: readonly DataPlace[]): Promise<void> {
   for (const name of new Set(locations.flatMap(({ source }) => volumeAt(source) ?? [])))
     if ((await findVolume(engine, name)) === undefined) throw new PermanentMirrorError(`the ${describeData(name)} is missing`)
 }
 
-/** The volumes get the id as a label, by which a later pass and the deletion know them. @throws {PermanentMirrorError} */
+/**
+ * Creates the target volumes with the transfer's id as a label, by which a later pass or a deletion recognises them.
+ * @throws {PermanentMirrorError}
+ */
 export async function createVolumes(engine: Engine, cluster: string, id: string, locations: readonly DataPlace[]): Promise<void> {
   for (const { source, labels, overwrites } of locations) {
     const Name = volumeAt(source)

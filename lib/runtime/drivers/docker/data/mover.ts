@@ -1,6 +1,7 @@
 /**
- * A container that reads or writes data as root, for a peer that may not. Its image is empty, and it runs the peer's own Node. The
- * bytes pass through a Unix socket, because the engine's streams are several times slower.
+ * The "mover": a helper container that reads or writes volume data as root for moves, snapshots and restores, because the peer
+ * may lack the permissions. Its image is empty; the peer's own Node and the mover program are bind-mounted into it. The bytes
+ * pass through a Unix socket, because the engine's streams are several times slower.
  */
 
 import { randomUUID } from 'node:crypto'
@@ -28,7 +29,10 @@ export interface MoverDeps {
   readonly engine: Engine
   readonly node: string
   readonly cluster: string
-  /** A private directory that the engine sees. Until the release, the driver leaves it and the container of this task alone. */
+  /**
+   * Creates a private directory that the engine can mount. Until `release`, the driver's clean-up leaves it and the container
+   * with this task label alone.
+   */
   reserve(task: string): Promise<{ readonly dir: string; release(): Promise<void> }>
 }
 
@@ -87,7 +91,7 @@ export class DataMover {
     }
   }
 
-  /** Yields the frames of the answer. A failure of the input ends the answer with that error. */
+  /** Sends a command, and yields the frames of the response. If reading `input` fails, the response ends with that error. */
   async *run(
     command: MoverCommand,
     signal: AbortSignal,
@@ -125,7 +129,10 @@ async function firstConnection(engine: Engine, name: string, path: string): Prom
   throw new Error('the container that copies the data does not start')
 }
 
-/** A path is reached through its parent, so that it can be missing, be a file, or be deleted. */
+/**
+ * The container's create request. A host path is mounted through its parent directory, so that it can be missing, be a file, or
+ * be deleted.
+ */
 async function bodyOf(
   locations: readonly DataPlace[],
   inner: ReadonlyMap<string, string>,
@@ -143,7 +150,8 @@ async function bodyOf(
     ({ source, part, folder }) =>
       `${targetOf(source)}/${paths.includes(source) ? posix.join(posix.basename(source), folder ?? '') : (part ?? folder ?? '')}`,
   )
-  // A mount inside a volume would follow the links that tasks have made there.
+  // Volumes nested in a location are mounted separately, and passed as `GRAFTS`. A mount inside a volume would follow the
+  // symlinks that tasks have made there.
   const grafts = [...inner].map(([path, source]) => [path, targetOf(source)])
   const Mounts = [
     ...(await pathsOfNode()).map((path) => bind(path)),

@@ -1,4 +1,8 @@
-/** The sending end of a transfer or an export. */
+/**
+ * The sending node's side of a volume move, snapshot or export. The receiver sends a list of the files that it has, and then
+ * reads the changes in passes. A helper container (the "mover") reads the files. A pass's "stillness" is the required state of
+ * the containers that write the data: `running`, `paused` or `stopped`.
+ */
 import { messageOf } from '../../../../base/errors.js'
 import { changesIn, frameOf, framesOf, type MirrorChange, PermanentMirrorError } from '../../../files/mirror/changes.js'
 import { tarOf } from '../../../files/mirror-to-tar.js'
@@ -8,12 +12,12 @@ import { dockerLabels } from '../labels.js'
 import { containersAt, nameOf, requireVolumes } from './locations.js'
 import { type DataSessionDeps, TransferSession } from './session.js'
 
-/** A copy is given up before it keeps a task from its work for longer. */
+/** The longest that tasks stay paused. After that they are resumed, and the pass fails. */
 const pausedMaxMs = 60_000
 
 export class OutgoingTransfer extends TransferSession {
   readonly offer
-  /** The leader decides this, because the reader may be a worker. */
+  /** By pass. The leader sets it through `allow`; it is not taken from the reader, which may be a worker. */
   readonly #stillness = new Map<number, Stillness>()
   #pause: { readonly startMs: number; endMs?: number } | undefined
 
@@ -25,18 +29,18 @@ export class OutgoingTransfer extends TransferSession {
     })
   }
 
-  /** The length of the last pause, which may still last. */
+  /** The duration of the latest pause, which may still be in progress. */
   get pausedMs(): number {
     return this.#pause === undefined ? 0 : Math.ceil((this.#pause.endMs ?? performance.now()) - this.#pause.startMs)
   }
 
   allow(pass: number, stillness: Stillness): void {
     this.#stillness.set(pass, stillness)
-    // The container starts while the receiver's does.
+    // Start the mover now, in parallel with the receiver's.
     this.mover().catch(() => undefined)
   }
 
-  /** Resolves with the reason of a rejection, or with null. */
+  /** Passes the receiver's file list to the mover. Resolves with the reason of a rejection, or with null. */
   async #learn(inventory: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<string | null> {
     try {
       for await (const _ of changesIn(this.run({ type: 'learn' }, signal, inventory)));
@@ -112,7 +116,10 @@ export class OutgoingTransfer extends TransferSession {
     return writers.filter(({ Labels, State }) => Labels?.[dockerLabels.node] === this.deps.node && State === 'running')
   }
 
-  /** The tables may not know of every container. */
+  /**
+   * Throws if a container could write the data during this pass. It asks the engine, because the cluster state may not list every
+   * container.
+   */
   async #checkStill(stillness: Stillness): Promise<void> {
     if (stillness === 'paused' && (await this.#ownWriters()).length > 0)
       throw new Error('a task has started during the last pass')

@@ -1,4 +1,7 @@
-/** One end of a transfer on this node. It keeps its mover between passes, and ends when nobody has used it for a while. */
+/**
+ * The base class for one node's side of a volume move, snapshot, restore or import. It starts a helper container (the "mover")
+ * that accesses the files as root, keeps it between copy passes, and closes after `idleMs` without use.
+ */
 
 import { anySignal } from '../../../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../../../base/errors.js'
@@ -69,6 +72,7 @@ export class TransferSession {
     }
   }
 
+  /** Makes the handlers available to the other side, and returns the address and ticket with which it can call them. */
   offered(served: Parameters<DataHost['offer']>[0]): DataOffer {
     const offer = this.deps.host.offer(served)
     this.#offer = offer

@@ -1,4 +1,7 @@
-/** The receiving end of an import. The changes come in pieces, each in a call of its own. */
+/**
+ * The node's side of a volume import. The client reads a list of the files that are already there, and uploads the changes in
+ * pieces, one per call. A helper container writes them to the volume.
+ */
 import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { changesIn, concurrentImportMessage } from '../../../files/mirror/changes.js'

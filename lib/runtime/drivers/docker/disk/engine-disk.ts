@@ -1,4 +1,8 @@
-/** The disk of one engine: measures its data for the leader, and guards it against tenants. */
+/**
+ * Combines the disk management of one Docker engine. It measures volume sizes for the leader, and keeps tenants (namespaces other
+ * than `default`) from filling the disk. A "writer" is a tenant's container, and a "filler" is a service whose task was killed
+ * for filling the disk.
+ */
 
 import { messageOf } from '../../../../base/errors.js'
 import { metadataLabel, metadataVolumeOf } from '../../../../model/data/copy-volume.js'
@@ -16,7 +20,7 @@ import { WriterDetector } from './writer-detector.js'
 import { type DiskWriter, type WatchedUnit, writerOf } from './writers.js'
 
 interface DiskDeps extends Pick<GuardDeps, 'logger' | 'root'>, DiskCheckDeps {
-  /** On the disk of the peer's log. */
+  /** The driver's directory, which is on the same disk as the peer's Raft log. */
   readonly dir: string | undefined
   cluster(): string
   /** Where container layers are, if that is another disk than `root`. */
@@ -40,7 +44,8 @@ export class EngineDisk {
       const writers = new Map<string, DiskWriter[]>()
       for (const writer of this.#writers.values())
         for (const { source } of writer.trees) if (!writers.get(source)?.push(writer)) writers.set(source, [writer])
-      // A size may be minutes old, and the page cache forgets sooner.
+      // Sample the write counters of containers that share a volume on every call. They depend on the page cache, which may be
+      // freed before the next size measurement, minutes later.
       for (const sharers of writers.values()) if (sharers.length > 1) for (const each of sharers) each.writtenBytes()
       const written = [...writers.keys()].filter((source) => ownerOf(source).namespace !== undefined)
       const sizes = await this.#meter.read({ ...question, sources: [...new Set([...question.sources, ...written])].sort() })
@@ -101,7 +106,7 @@ export class EngineDisk {
     this.#meter.expire(writer.trees.map(({ source }) => source))
   }
 
-  /** The next start may need the reserve's space. */
+  /** Also deletes the file that reserves disk space, because the next start may need that space. */
   async close(): Promise<void> {
     this.#closing.abort()
     for (const guard of this.#guards) await guard.ended

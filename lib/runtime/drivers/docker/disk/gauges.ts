@@ -1,4 +1,8 @@
-/** The two things of which a disk can run out. The guard has the same rules for both. */
+/**
+ * Measures the two things that the engine's disk can run out of: bytes and inodes. Inodes are converted to bytes, so that
+ * `DiskGuard`, which stops tasks that fill the disk, can apply the same rules to both. A tree is the directory of a volume or
+ * bind mount.
+ */
 import { statfs } from 'node:fs/promises'
 import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { isPath } from '../../../../model/data/volume.js'
@@ -16,7 +20,7 @@ export interface DiskGauge {
 }
 
 const walksAtOnceMax = 4
-/** An inode counts as the space for which ext4 makes one. */
+/** One inode counts as this many bytes, which is ext4's default ratio. */
 const inodeBytes = 16 * 1_024
 
 export function byteGauge(engine: Engine, signal: AbortSignal): DiskGauge {
@@ -44,7 +48,7 @@ export function byteGauge(engine: Engine, signal: AbortSignal): DiskGauge {
   }
 }
 
-/** The engine counts no files, so only root has this gauge. */
+/** The engine's API does not count files, so this gauge works only if the peer runs as root. */
 export function inodeGauge(signal: AbortSignal): DiskGauge {
   return {
     async diskSpaceAt(path) {

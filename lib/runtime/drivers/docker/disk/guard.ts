@@ -1,4 +1,10 @@
-/** Stops the tenant's task that fills the engine's disk, and lets its successors wait for space. It needs no leader. */
+/**
+ * Kills a task of a tenant (a namespace other than `default`) that is filling the engine's disk, and makes its replacements wait
+ * until there is space again. It runs on each node and needs no leader.
+ *
+ * It polls the free space. Once that is low, it measures what each tenant's container (a "writer") can write to, and compares
+ * successive samples to find the culprits ("fillers").
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { anySignal } from '../../../../base/async/any-signal.js'
 import type { Logger } from '../../../../base/logger.js'
@@ -14,7 +20,7 @@ export interface GuardDeps {
   readonly logger: Logger
   readonly closing: AbortSignal
   readonly reserve?: DiskReserve | undefined
-  /** Deletes what may go before a task is stopped. Resolves with true if that has freed some space. */
+  /** Deletes expendable data before a task is killed. Resolves with true if that has freed some space. */
   relieve?(): Promise<boolean>
   /** The engine's directory. Undefined while the engine does not respond. */
   root(): string | undefined
@@ -27,9 +33,12 @@ const baselineWithinMs = 2_000
 
 export class DiskGuard {
   readonly #deps: GuardDeps
-  /** An ended writer stays for one check, because a task that fills the disk often exits over that. Later growth may be a restore. */
+  /**
+   * A writer that has exited stays for one more check, because a task that fills the disk often exits as a result. Later growth
+   * may come from a restore.
+   */
   readonly #writers = new Set<DiskWriter>()
-  /** By service. */
+  /** By service id: what the killed task ran, and the free space at which such a task may start again. */
   readonly #holds = new Map<string, { readonly program: string; resumeBytes: number }>()
   #last: (DiskSample & { readonly sizes: Map<string, number> }) | undefined
   readonly #bystanders = new WriterDetector()
@@ -49,7 +58,10 @@ export class DiskGuard {
     return this.#loop
   }
 
-  /** Another image, command or set of mounts may be the fix, so such a task gets its chance. */
+  /**
+   * Waits while the task's service is blocked. A task with another image, command or set of mounts may be the fix, so it starts
+   * at once.
+   */
   async awaitFreeSpace(task: DiskWriter['task'], signal: AbortSignal): Promise<void> {
     const unwanted = anySignal([signal, this.#deps.closing])
     while (this.#holds.get(task.service)?.program === programOf(task))
@@ -57,7 +69,7 @@ export class DiskGuard {
     this.#holds.delete(task.service)
   }
 
-  /** Resolves when the writer's growth can be told from what was there before. */
+  /** Starts watching a container. For a new one, waits briefly for the baseline sizes against which its growth is measured. */
   async watch(writer: DiskWriter, state: 'new' | 'running'): Promise<void> {
     for (const old of this.#writers) if (old.hasEnded && old.task.service === writer.task.service) this.#forget(old)
     this.#writers.add(writer)

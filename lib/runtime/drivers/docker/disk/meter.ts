@@ -1,4 +1,7 @@
-/** Answers the leader's question about sizes from the latest measurements, and renews those that are due. */
+/**
+ * Serves the leader's requests for the sizes of this node's volumes and bind-mounted paths ("sources"). Walking a directory is
+ * expensive, so it responds from cached measurements and refreshes those that are due.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { holdsCopy } from '../../../../model/data/copy-volume.js'
 import { isOnNodeDisk, isPath } from '../../../../model/data/volume.js'
@@ -19,12 +22,18 @@ interface Job {
   isRunning: boolean
 }
 
-/** No volume or path has this name. */
+/**
+ * The key of the job that asks the engine for the sizes of all volumes that the peer cannot walk. No volume or path has this
+ * name.
+ */
 const engineJob = ''
 const responseTimeoutMs = 1_000
-/** The pause between two lists of volumes is a multiple of the list's duration. A new unbound volume is unseen that long. */
+/**
+ * The list of volumes is cached for `factor` times as long as it took to fetch. A new volume that the request does not name goes
+ * unnoticed that long.
+ */
 const listing = { factor: 500, pauseMaxMs: 60_000 }
-/** With one lane, a huge volume would hold up all others. */
+/** The number of concurrent measuring loops. With one, a huge volume would delay all others. */
 const lanesMax = 2
 
 export class DiskMeter {
@@ -50,7 +59,7 @@ export class DiskMeter {
     return new Map(this.#listed.sources.map((source) => [source, sizeOf(source)]))
   }
 
-  /** Lets the next question measure these sources out of turn, if their sizes are awaited. */
+  /** Makes the next request measure these sources at once, if the leader is waiting for sizes (`isAwaited`). */
   expire(sources: readonly string[]): void {
     for (const source of this.#isAwaited ? sources : []) {
       const job = this.#jobs.get(source) ?? this.#jobs.get(engineJob)
@@ -83,14 +92,15 @@ export class DiskMeter {
       job.sizes = await job.measure()
       job.isRunning = false
       job.endedAtMs = performance.now()
-      // A busy host or a cold cache lengthens a single walk, which must not make the size old for long.
+      // Damp the cost estimate, which sets the pause. A busy host or a cold cache lengthens a single walk, which must not leave
+      // the size stale for long.
       job.costMs = Math.min(job.endedAtMs - startMs, job.costMs === 0 ? (job.endedAtMs - startMs) / 4 : 2 * job.costMs)
     }
     this.#lanes--
   }
 }
 
-/** Copies and read-only sent files have quotas of their own. */
+/** The volumes and paths to measure. Snapshots and read-only uploaded files are left out, because they have their own quotas. */
 async function treesOf(engine: Engine, { sources, clusters }: Question, signal: AbortSignal): Promise<readonly DataTree[]> {
   const named = new Set(sources)
   const volumes = (await readVolumes(engine, [], signal)).filter(({ Name, Labels, Driver, Options }) => {

@@ -1,4 +1,8 @@
-/** A file in the peer's directory that holds space for the log, in case a writer fills the disk before it can be stopped. */
+/**
+ * A ballast file in the peer's data directory. It is written when the disk gets low, and deleted when the disk is nearly full, so
+ * that the Raft log still has space if a container fills the disk before it can be stopped. `floorOf` is the space that tenants'
+ * containers must leave free.
+ */
 import { randomBytes } from 'node:crypto'
 import { mkdir, rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -6,7 +10,7 @@ import { freeBytesMin } from '../engine-watch.js'
 import { type DiskSpace, floorOf, hasAmpleSpace } from './rules.js'
 
 const mebibyte = 1024 ** 2
-/** One segment of the log. It is also enough for the engine to start a container that cleans up. */
+/** The size of one segment of the Raft log. It is also enough for the engine to start a container that cleans up. */
 const reserveBytesMax = 64 * mebibyte
 
 /** Undefined if the peer cannot see the path. */
@@ -30,12 +34,15 @@ export class DiskReserve {
     const space = await diskSpaceAt(this.#dir)
     if (space === undefined || hasAmpleSpace(space) || space.freeBytes < 2 * floorOf(space) + reserveBytesMax) return
     this.#isTaken = true
-    // A compressing file system would store no zeros.
+    // Use random bytes, because zeros would take no space on a compressing file system.
     const blocks = new Array<Buffer>(Math.floor(Math.min(reserveBytesMax, floorOf(space)) / mebibyte)).fill(randomBytes(mebibyte))
     await writeFile(join(this.#dir, 'reserve'), blocks).catch(() => undefined) // a part is a reserve too
   }
 
-  /** Call this only after the writers were evaluated, because a writer that still runs would take the space. Never rejects. */
+  /**
+   * Deletes the file if the disk is nearly full. Call this only after the containers that fill it were killed, or they would take
+   * the space. Never rejects.
+   */
   async releaseIfNeeded(): Promise<void> {
     const space = await diskSpaceAt(this.#dir)
     if (space !== undefined && space.freeBytes < Math.min(freeBytesMin, floorOf(space))) await this.release()

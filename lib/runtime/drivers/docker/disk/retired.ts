@@ -1,4 +1,8 @@
-/** Deletes retired volumes when the engine's disk runs low, before any task suffers. It needs no leader. */
+/**
+ * Deletes retired volumes when the engine's disk runs low, before any task has to be stopped. A retired volume is a replica's
+ * former anonymous or image volume, which skein keeps for a while. The leader sends their names in advance, so deleting them
+ * needs no leader.
+ */
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -35,7 +39,7 @@ export class RetiredVolumes {
     return this.#loop
   }
 
-  /** Goes on with the list of the last start. Never rejects. */
+  /** Loads the list that was saved before the restart. Never rejects. */
   async open(): Promise<void> {
     const { dir } = this.#deps
     const text = dir === undefined ? '' : await readFile(join(dir, listFile), 'utf8').catch(() => '')

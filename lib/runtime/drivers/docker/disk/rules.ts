@@ -1,13 +1,17 @@
-/** Decides how often data is measured, when a disk is in danger, and which writers fill it. Pure. */
+/**
+ * The rules by which a node protects its engine's disk: how often to measure, when free space is too low, and which containers to
+ * kill. A "writer" is a container of a tenant (a namespace other than `default`), its "sources" are the volumes, paths and layer
+ * that it can write, and a "filler" is a writer that is filling the disk. Pure.
+ */
 import type { DataSizes } from './sizes.js'
 
 const mebibyte = 1024 ** 2
-/** Measurements take this share of the time, which leaves room for the leader's questions within 1% of a core. */
+/** Measurements take this fraction of the time, so that together with the leader's requests they stay within 1% of a core. */
 const measuringShare = 1 / 150
 
 /**
- * The pause after each job, from the time that each took. Pauses in proportion to the square roots give the lowest mean age, so
- * one huge volume does not make all sizes old.
+ * The pause after each measuring job, given the time that each took. Pauses in proportion to the square roots give the lowest
+ * mean age, so one huge volume does not make all sizes stale.
  */
 export function pausesAfter(costsMs: readonly number[]): readonly number[] {
   const roots = costsMs.map(Math.sqrt)
@@ -30,7 +34,10 @@ export function hasAmpleSpace(space: DiskSpace): boolean {
   return space.freeBytes > 16 * floorOf(space)
 }
 
-/** Retired volumes go while less is free. No task is stopped, and none is kept waiting, with more than this. */
+/**
+ * Below this much free space, retired volumes (those that replicas no longer use) are deleted. Above it, no task is killed or
+ * kept waiting.
+ */
 export function isUnderPressure(space: DiskSpace): boolean {
   return space.freeBytes < 2.5 * floorOf(space)
 }
@@ -40,7 +47,10 @@ export interface DiskSample extends DiskSpace {
   readonly sizes: DataSizes
 }
 
-/** The steps shrink with the space. So a steady disk costs nothing, and a filling one is measured ever more often. */
+/**
+ * True once the free space has changed by an eighth, and at least 1 MiB. So a steady disk costs nothing, and a filling one is
+ * measured more and more often.
+ */
 export function isSampleDue(last: DiskSpace, { freeBytes }: DiskSpace): boolean {
   return Math.abs(last.freeBytes - freeBytes) >= Math.max(mebibyte, last.freeBytes / 8)
 }
@@ -55,8 +65,8 @@ export interface DiskFillers<Writer> {
 }
 
 /**
- * A filler has taken more space than is left. So nobody is stopped for being large, or for ordinary growth on a disk that another
- * has filled.
+ * Finds the fillers by comparing two samples. A filler has recently consumed more space than is about to be left. So no task is
+ * killed for being large, or for ordinary growth on a disk that another has filled.
  */
 export function blameAmong<Writer extends { readonly sources: readonly string[] }>(
   writers: readonly Writer[],
@@ -86,7 +96,7 @@ function sumOf(writers: readonly { readonly sources: readonly string[] }[], byte
   return [...new Set(writers.flatMap(({ sources }) => sources))].reduce((sum, source) => sum + bytesOf(source), 0)
 }
 
-/** The free bytes at which a service may write again that was stopped with this space left. */
+/** The free bytes at which a service may start again, given the space that was left when it was stopped. */
 export function resumeBytesAfter(space: DiskSpace): number {
   const floor = floorOf(space)
   return Math.min(2 * floor, Math.max(floor, space.freeBytes)) + floor / 2

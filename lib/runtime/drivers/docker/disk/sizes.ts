@@ -1,4 +1,7 @@
-/** The ways to learn how much space data takes. Each leaves out what it cannot measure, and never rejects. */
+/**
+ * Measures the disk usage of volumes, paths and container layers, with `du`, the engine's API or /proc. Each function leaves out
+ * what it cannot measure, and never rejects.
+ */
 import { spawn } from 'node:child_process'
 import { access, readdir, readlink, stat, statfs } from 'node:fs/promises'
 import type { Engine } from '../engine.js'
@@ -25,7 +28,10 @@ export async function canWalk({ path }: DataTree): Promise<boolean> {
   )
 }
 
-/** `du` keeps the walk off the threads that write the log. It counts hard links once, and no holes. */
+/**
+ * Uses `du`, which keeps the walk off the libuv threads that write the Raft log. It counts hard links once, and does not count
+ * the holes of sparse files.
+ */
 export function sizeOfTree(
   { source, path }: DataTree,
   signal: AbortSignal,
@@ -84,8 +90,8 @@ export async function deletedBytesOf(pids: readonly string[], dir: string): Prom
 }
 
 /**
- * False if the peer cannot tell. Overlays, subvolumes and datasets have device numbers of their own. But they share the size of
- * their disk, or its free space.
+ * True if `path` is on another disk than `dir`; false if the peer cannot tell. It compares size and free space, because overlays,
+ * subvolumes and datasets on one disk have different device numbers.
  */
 export async function liesElsewhere(path: string, dir: string): Promise<boolean> {
   const [a, b] = await Promise.all([path, dir].map((each) => statfs(each).catch(() => undefined)))

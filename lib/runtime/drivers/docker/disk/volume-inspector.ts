@@ -9,7 +9,7 @@ import { canWalk, type DataTree } from './sizes.js'
 
 export interface DiskCheckDeps {
   readonly engine: Engine
-  /** Inspects from inside a container. */
+  /** Summarises the volumes' contents from inside a helper container, for volumes that the peer cannot read itself. */
   peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly DirectorySummary[]>
 }
 
@@ -57,7 +57,7 @@ export class VolumeInspector {
     return performance.now() - atMs >= Math.min(pauseMaxMs, (atMs - (firstAtMs ?? 0)) / 4)
   }
 
-  /** A volume that cannot be opened has no peek, and so counts as data. */
+  /** A volume that cannot be opened has no summary, and so counts as holding data. */
   async #peekInContainers(names: readonly string[], signal: AbortSignal): Promise<void> {
     for (const [name, { atMs }] of this.#remembered) if (performance.now() - atMs > 2 * pauseMaxMs) this.#remembered.delete(name)
     for (let from = 0; from < names.length; from += volumesPerContainer) {

@@ -1,4 +1,8 @@
-/** Tells the containers that only mount a growing volume from those that write it. Without evidence, all count as writers. */
+/**
+ * When several containers mount a volume or path (a "source") that grows, finds those that did not write to it ("idle"), so that
+ * they are not blamed for filling the disk. It compares each container's write counter with the growth. Without evidence, all
+ * count as writers.
+ */
 import type { DataSizes } from './sizes.js'
 import type { DiskWriter } from './writers.js'
 
@@ -16,7 +20,10 @@ interface Change {
   ended?: string
 }
 
-/** A container that has written less of the growth is idle. Sizes lag behind the counters, so a larger share would miss writers. */
+/**
+ * A container that has written less than this fraction of the growth is idle. Sizes lag behind the counters, so a larger fraction
+ * would miss writers.
+ */
 const idleShare = 0.1
 /** A file system adds blocks of its own when it flushes, long after the write. */
 const lateBytesMax = 64 * 1_024
@@ -25,6 +32,7 @@ export class WriterDetector {
   /** By source. */
   #changes = new Map<string, Change>()
 
+  /** True if the container is idle: it did not cause the source's last growth. */
   has(source: string, { container }: Sharer): boolean {
     return this.#changes.get(source)?.idle.has(container) === true
   }
@@ -45,8 +53,8 @@ export class WriterDetector {
 }
 
 /**
- * The counters miss some writes, such as `fallocate`, so another container must explain the growth. A walk may miss a writer's last
- * bytes, so an earlier writer explains one further change.
+ * The counters miss some writes, such as `fallocate`, so a container is idle only if another one explains the growth. A
+ * measurement may miss a writer's last bytes, so an earlier writer also explains one further change.
  */
 function changeOf(was: Change | undefined, sizeBytes: number, sharers: readonly Sharer[]): Change {
   const written = new Map(sharers.map((each) => [each.container, each.writtenBytes()]))

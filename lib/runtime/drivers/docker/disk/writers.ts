@@ -1,4 +1,7 @@
-/** The containers of tenants on this node, and the locations that each may write. */
+/**
+ * Describes a container of a tenant (a namespace other than `default`) for the code that keeps it from filling the disk: its
+ * writable volumes and paths ("trees"), its layer and log directories, how much it has written, and how to kill it.
+ */
 import { join } from 'node:path'
 import type Dockerode from 'dockerode'
 import { isOnNodeDisk } from '../../../../model/data/volume.js'
@@ -18,7 +21,7 @@ export interface DiskWriter {
   readonly task: Pick<Assigned, 'id' | 'service' | 'spec'>
   readonly container: string
   readonly trees: readonly DataTree[]
-  /** The trees that may lie on the engine's disk. */
+  /** The trees that are not known to be on another disk than the engine's. */
   readonly guarded: readonly DataTree[]
   readonly logDir: string
   /** Undefined if the engine does not name it, as with containerd's image store. */
@@ -43,7 +46,7 @@ export async function writerOf(
 ): Promise<DiskWriter> {
   const { id, service, spec } = input
   const { Mounts, GraphDriver } = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${container}/json`)
-  // Any other path of the host may be huge, and have other writers.
+  // Watch only bind mounts with `createSource`. Any other host path may be huge, and have other writers.
   const isCreated = (target: string) =>
     spec.mounts?.some((each) => each.type === 'bind' && each.createSource && each.target === target)
   const isRemote = (target: string) =>

@@ -1,4 +1,9 @@
-/** Checks whether containers work on this host: on request, and by itself where the host has a firewall of its own. */
+/**
+ * Diagnoses whether containers work on this host: the peer's permissions, DNS and the firewall. A probe starts test containers,
+ * which query the node's DNS server and connect to the node. "Names" means DNS for containers.
+ *
+ * The full check runs on request. If the host has a firewall of its own, the probe also runs whenever its rules change.
+ */
 import { execFile } from 'node:child_process'
 import { Resolver } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
@@ -15,9 +20,9 @@ import { findSuspects, forwardRemedy, inputRemedy, type SuspectChains } from './
 import { type NetworkProbeResult, outsideName, type ProbeDeps, probeContainerNetwork } from './probe.js'
 
 export interface HostDeps extends ProbeDeps, Pick<DriverHost, 'logger' | 'statusChanged'> {
-  /** Rejects with the engine's trouble. */
+  /** Resolves if the engine is usable, and otherwise rejects with the reason. */
   ready(): Promise<EngineInfo>
-  /** Why the node could not set up names for its last container. */
+  /** Why the node could not set up DNS for its last container. */
   namesBlocker(): string | undefined
 }
 
@@ -42,13 +47,17 @@ export class HostChecker {
     this.#deps = deps
   }
 
-  /** Call this when a container has got names. Waits for the probe of a new firewall, so that a deploy can report it. Never rejects. */
+  /**
+   * Starts monitoring the firewall. Call it once DNS is set up for a container. Waits for the probe of a new firewall, so that a
+   * deploy can report the result. Never rejects.
+   */
   async watch(): Promise<void> {
     this.watchLater()
     const done = this.#recheck()
     if (this.#rules === '') await done
   }
 
+  /** Starts the periodic firewall check, without checking now. */
   watchLater(): void {
     if (!this.#closing.signal.aborted) this.#timer ??= setInterval(() => void this.#recheck(), checkIntervalMs.periodic).unref()
   }
@@ -151,7 +160,7 @@ export class HostChecker {
   }
 }
 
-/** The probe of the firewall asks the node for a name. */
+/** The problems of a node that cannot serve DNS to containers. The firewall stays unchecked, because its probe needs that DNS. */
 function onlyLocalNames(why: string, remedy: string): readonly HostProblem[] {
   return [
     hostProblem('names', { code: 'local-names-only', why }, remedy),
@@ -178,7 +187,7 @@ async function missingRights(): Promise<readonly HostProblem[]> {
   return missing.length === 0 ? [] : [hostProblem('rights', { code: 'missing-capabilities', capabilities: missing }, remedy)]
 }
 
-/** A host without working DNS is not faulted for containers that have none either. */
+/** Whether the host itself resolves public names. If it does not, containers are not expected to either. */
 async function canQueryOutside(): Promise<boolean> {
   const resolver = new Resolver({ tries: 1 })
   const timer = setTimeout(() => resolver.cancel(), 1_000)
@@ -188,7 +197,10 @@ async function canQueryOutside(): Promise<boolean> {
     .finally(() => clearTimeout(timer))
 }
 
-/** Without counters and the elements of sets, which change all the time. Empty if `nft` is missing or may not be used. */
+/**
+ * The host's nftables rules, without counters and set elements, which change all the time. Empty if `nft` is missing or not
+ * permitted.
+ */
 async function ruleset(): Promise<string> {
   const options = {
     env: { PATH: `${process.env.PATH ?? '/usr/bin:/bin'}:/usr/sbin:/sbin` },

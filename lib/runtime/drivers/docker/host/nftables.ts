@@ -1,13 +1,14 @@
 /**
- * Finds the chains of a host's own firewall that may drop what containers send. An accept in skein's chain does not end a
- * packet's walk through other tables: nft(8), "Verdict statement". Pure.
+ * Finds the nftables chains of a host's own firewall that may drop traffic from containers, and suggests commands that let it
+ * through. skein's own accept rules are not enough, because an accepted packet still traverses the other tables: nft(8), "Verdict
+ * statement". Pure.
  */
 import { listenerPorts } from '../../container-names.js'
 
 export interface SuspectChains {
   /** Each as `FAMILY TABLE CHAIN`. */
   readonly chains: readonly string[]
-  /** The text of their tables. While it stays the same, so does the result of a probe. */
+  /** The text of the chains' tables. While it is unchanged, the containers' connectivity need not be tested again. */
   readonly rules: string
 }
 

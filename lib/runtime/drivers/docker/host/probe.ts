@@ -1,4 +1,8 @@
-/** Checks names from inside real containers. Their image is empty and runs the peer's own Node, so no registry is needed. */
+/**
+ * Tests networking from inside real containers: a DNS query to this node, a TCP connection to the address returned, and
+ * optionally a query for a public name. The containers have an empty image and run the peer's own Node.js through bind mounts, so
+ * no registry is needed.
+ */
 
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
@@ -18,18 +22,18 @@ export type NetworkProbeResult = 'fine' | 'no-answer' | 'no-connection' | 'no-ou
 export interface ProbeDeps {
   readonly engine: Engine
   readonly node: string
-  /** Prepares a task as any other. */
+  /** Creates the container in the same way as for an ordinary task. */
   prepare(task: Assigned, signal: AbortSignal): Promise<Unit>
 }
 
 /** RFC 2606 reserves the name. Any answer counts, also "no such name". */
 export const outsideName = 'example.com'
-/** Apart from the codes of a Node that fails. */
+/** How the script reports its result. The codes differ from those with which Node.js itself fails. */
 const exitCodes = { 'no-answer': 71, 'no-connection': 72, 'no-outside': 73, fine: 70 } as const satisfies Record<
   NetworkProbeResult,
   number
 >
-/** The two kinds of bridge have other names, and a firewall may admit only one. */
+/** The default bridge and user-defined bridges have different interface names, and a firewall may admit only one kind. */
 const networks: readonly NetworkRef[] = [defaultNetwork, { id: 'check', name: 'skein_check' }]
 
 /** A query gets three times 2 s, because the node may need 3.5 s to recognise a new container. */
@@ -123,7 +127,10 @@ function taskOf(
   return { id: `${node}-${network.id}`, service: probeName, slot: '1', spec, secrets: new Map(), configs: new Map() }
 }
 
-/** The program, the directories of its libraries, and what the loader needs to find them. */
+/**
+ * The host paths to mount so that this process's Node.js runs in an empty image: the executable, the directories of its
+ * libraries, and what the loader needs to find them.
+ */
 export async function pathsOfNode(platform = process.platform): Promise<readonly string[]> {
   if (platform !== 'linux')
     throw new PermanentMirrorError(

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { type Credentials, parseRegistry } from '../../../../model/data/image.js'
 import { serverOf } from './image-requests.js'
 
-/** A helper asks its cloud, which takes a second or two. */
+/** The timeout. A helper calls its cloud provider, which usually takes a second or two. */
 const helperMs = 20_000
 
 /** By registry, a helper's name without `docker-credential-`. */

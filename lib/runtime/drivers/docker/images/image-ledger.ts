@@ -1,3 +1,7 @@
+/**
+ * Garbage collection of a node's images. A mark is an extra tag, which records that this cluster added an image name to the
+ * engine. The leader sends the list of images to keep, and the other marked images are removed.
+ */
 import { randomUUID } from 'node:crypto'
 import { abortable } from '../../../../base/async/abort.js'
 import type { EngineStore } from '../../engine-store.js'
@@ -35,6 +39,7 @@ export class ImageLedger {
     return this.#pruning
   }
 
+  /** Protects an image from pruning for `forMs`. */
   hold(id: string, forMs: number): void {
     this.#heldUntilMs.set(id, Math.max(this.#heldUntilMs.get(id) ?? 0, performance.now() + forMs))
   }
@@ -46,7 +51,7 @@ export class ImageLedger {
     try {
       return await build(tag)
     } finally {
-      // A failed build has no tag. A tag that stays is a marker, and goes with its image.
+      // A failed build has no tag to delete. If the tag remains, it counts as a mark, and is pruned with its image.
       await engine.call('DELETE', `/images/${tag}`).catch(() => undefined)
       this.#ownTags.delete(tag)
     }

@@ -1,4 +1,7 @@
-/** Loads an image that the cluster stores into an engine. The archive leaves out the layers that the engine has. */
+/**
+ * Loads an image from the cluster's blob store into the node's engine, as `docker load` does. The archive omits the layers that
+ * the engine already has.
+ */
 import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
@@ -13,7 +16,7 @@ export interface LoadJob {
   readonly engine: Engine
   readonly blobs: TaskBlobs
   readonly task: string
-  /** That of the configuration. */
+  /** The digest of the image's configuration. */
   readonly digest: string
   /** The name to give the image. */
   readonly name: string
@@ -26,14 +29,15 @@ interface Layer {
   readonly size: number
 }
 
-/** Each report is a log entry. Commands give up after 60 s without one. */
+/** Each progress report costs a Raft log entry. Commands that wait for the task give up after 60 s without one. */
 const reportEveryMs = 5_000
 /** Only the newest images are searched for layers, because each takes a request. */
 const searchedMax = 100
 
 export async function loadImage(job: LoadJob): Promise<void> {
   const { engine, blobs, task, digest, signal } = job
-  // The leader has checked that the namespace owns each of these layers, so a digest alone opens no layer of the engine.
+  // The leader has checked that the namespace owns each of these layers, so merely knowing a digest gives no access to a layer in
+  // the engine.
   const { image } = await blobs.describe(task, digest, signal)
   if (image === undefined) throw new Error('not found: the blob that the spec names is no image; push the image again')
   const config = await buffer(blobs.read(task, digest, signal))

@@ -1,4 +1,7 @@
-/** Answers the leader's questions about tags and logins. */
+/**
+ * Image lookups that a node performs for the leader: what a tag refers to in the local engine or in its registry, and whether
+ * registry credentials are valid.
+ */
 
 import { lookup } from 'node:dns/promises'
 import { BlockList, isIPv6 } from 'node:net'
@@ -39,8 +42,9 @@ export async function findImage(
 }
 
 /**
- * The node asks by HEAD, because the engine's own look-up counts against Docker Hub's limit of pulls, and Podman has none.
- * The engine is asked where it knows better: with its proxy, its mirrors or its client certificates.
+ * Resolves a tag to a digest in its registry. The node sends a HEAD request itself, because the engine's lookup counts against
+ * Docker Hub's pull limit, and Podman has none. It falls back on the engine where the engine's proxy, mirrors or client
+ * certificates may be needed.
  */
 export async function queryRegistry(
   engine: Engine,
@@ -64,7 +68,10 @@ export async function queryRegistry(
   }
 }
 
-/** The engine checks with its own certificates and proxy, and stores nothing. */
+/**
+ * Resolves with null if the registry accepts the credentials. The engine checks them with its own certificates and proxy, and
+ * stores nothing.
+ */
 export async function checkLogin(
   engine: Engine,
   { registry, credentials }: EngineCalls['checkLogin'][0],
@@ -79,7 +86,10 @@ export async function checkLogin(
   }
 }
 
-/** How this node asks a registry itself. Undefined if the engine takes another way. */
+/**
+ * The settings with which this node contacts a registry directly. Undefined if it must go through the engine: for an identity
+ * token, a mirror or a proxy.
+ */
 export async function accessOf(
   engine: Engine,
   registry: string,

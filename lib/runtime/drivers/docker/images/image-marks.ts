@@ -37,12 +37,12 @@ export function markerTagOf(
   return `${markPrefix}${cluster}:${kind}-${hashOf(`${id} ${spellingOf(name)}`)}`
 }
 
-/** On an image that has the public `name` only while a namespace pushes it. */
+/** The tag that marks an image which has the public `name` only temporarily, while a namespace pushes it. */
 export function pushingMarkerTag(name: string): string {
   return `${markPrefix}pushing:name-${hashOf(spellingOf(name))}`
 }
 
-/** The name of an image's variant for another platform. The classic store has room for only one image under a digest. */
+/** The name of an image's variant for another platform. Docker's classic image store holds only one image per digest. */
 export function variantName(cluster: string, name: string, platform: string): string {
   return `${markPrefix}${cluster}:${variantTag(spellingOf(name))}${hashOf(platform)}`
 }
@@ -61,13 +61,13 @@ export function spellingOf(name: string): string {
   return reference === undefined ? name : canonicalImage(reference)
 }
 
-/** True for a named image that no cluster brought. */
+/** True for a named image that no skein cluster pulled or built. */
 export function isForeign(image: ListedImage): boolean {
   const names = namesOf(image).filter((name) => !(isMark(name) && /:building-|@/.test(name)))
   return names.length > 0 && !names.some((name) => isMark(name) && /:[0-9a-f]{16}$/.test(name))
 }
 
-/** The images that the leader's list of references and ids asks for. */
+/** Matches images against the leader's list of references and ids to keep. */
 export class KeepList {
   readonly #names: ReadonlySet<string>
   readonly #digests: ReadonlySet<string>
@@ -111,7 +111,10 @@ export function namesToDelete(cluster: string, image: ListedImage, restoredFrom:
   return [...new Set(namesOf(image).filter((name) => !isMark(name) && !marks.includes(name) && isOurs(name))), ...marks]
 }
 
-/** The tags that removed namespaces have left on an image that is still needed. Their markers follow, unless those alone keep the image. */
+/**
+ * The tags that removed namespaces have left on an image that is still needed. Their `lent` markers are included too, unless the
+ * image would then have no tag left.
+ */
 export function namesOfRemoved(cluster: string, image: ListedImage, namespaces: ReadonlySet<string>): readonly string[] {
   const tags = image.RepoTags ?? []
   const markerFor = (tag: string): string => markerTagOf(cluster, 'lent', image.Id, tag)

@@ -1,4 +1,6 @@
-/** One reference may stand for images of several platforms. */
+/**
+ * Matches images to platforms such as `linux/arm64`. One reference may stand for several images, its variants: one per platform.
+ */
 import type Dockerode from 'dockerode'
 import { type Engine, ignoreStatuses } from '../engine.js'
 
@@ -7,7 +9,7 @@ const alsoRuns: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' 
 /** Other spellings of architectures that the engine accepts. */
 const architectures: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64', armhf: 'arm', i386: '386' }
 
-/** `runs`: the image is the 32-bit relative of the platform. Pure. */
+/** How well an image matches a platform. `runs` means that it is a 32-bit image which that 64-bit platform can run. Pure. */
 export function fitOf(
   { Os, Architecture }: Pick<Dockerode.ImageInspectInfo, 'Os' | 'Architecture'>,
   platform: string,
@@ -25,7 +27,7 @@ export interface ImageVariant {
   readonly platform?: { readonly os: string; readonly architecture: string; readonly variant?: string }
 }
 
-/** Pure. */
+/** Picks the image for the platform `wanted`, preferring one with the same CPU variant, such as `v7`. Pure. */
 export function variantFor(variants: readonly ImageVariant[], wanted: string): ImageVariant | undefined {
   const fitting = variants.filter(
     ({ platform }) => platform && fitOf({ Os: platform.os, Architecture: platform.architecture }, wanted) === 'exact',

@@ -7,9 +7,12 @@ import type { EngineStoreHost } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
 import { authHeader, type EngineEvent, eventsOf, failureOf } from './image-requests.js'
 
-/** Each report is a log entry. Commands give up after 60 s without one. */
+/** Each progress report costs a Raft log entry. Commands that wait for the task give up after 60 s without one. */
 const reportEveryMs = 5_000
-/** A pull that is silent for this long is abandoned. The engine reports nothing while it syncs a large layer to a slow disk. */
+/**
+ * A pull that makes no progress for this long is abandoned. The engine reports nothing while it syncs a large layer to a slow
+ * disk.
+ */
 const stalledMs = 300_000
 
 /** Sums up the events of a pull. Pure. */

@@ -1,4 +1,7 @@
-/** The engine's requests about images. Credentials travel in headers only, never in a URL that the engine might log. */
+/**
+ * Helpers for the Docker engine's image API: progress streams, registry authentication and error classification. Credentials are
+ * sent in headers only, never in a URL that the engine might log.
+ */
 
 import { createInterface } from 'node:readline'
 import { addAbortSignal } from 'node:stream'
@@ -22,10 +25,12 @@ export interface EngineEvent {
   readonly progressDetail?: { readonly current?: number; readonly total?: number; readonly units?: string }
 }
 
-/** The engine answers a build only when it has received the whole context. */
+/** The engine responds to a build request only when it has received the whole context. */
 const openWithinMs = 3_600_000
 
-/** Throws the failures that the engine reports inside a successful response. */
+/**
+ * Sends a POST request and yields its progress events. Throws the failures that the engine reports inside a successful response.
+ */
 export async function* eventsOf(
   engine: Engine,
   path: string,
@@ -46,7 +51,7 @@ export async function* eventsOf(
   }
 }
 
-/** The name under which a namespace pushes an image counts as absent. */
+/** Resolves with undefined if the image is absent, or has this name only temporarily while a namespace pushes it. */
 export async function inspectImage(
   engine: Engine,
   image: string,

@@ -1,4 +1,7 @@
-/** Takes an image out of an engine, as its configuration and its uncompressed layers. Both image stores then give the same digests. */
+/**
+ * Exports an image from a Docker engine into temporary files for upload: its configuration and its uncompressed layers. In that
+ * form, the digests are the same for Docker's classic image store and for containerd's.
+ */
 import { createHash } from 'node:crypto'
 import { createWriteStream } from 'node:fs'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
@@ -21,7 +24,7 @@ interface SavedBlob {
 export interface SavedVariant {
   /** Such as `linux/amd64`. */
   readonly platform: string
-  /** That of the configuration. */
+  /** The digest of the image's configuration. */
   readonly digest: string
   /** The configuration comes last, so that it is stored only after its layers. */
   readonly blobs: readonly SavedBlob[]
@@ -97,6 +100,7 @@ export async function unpackImage(
   return { ...(await variantOf(files.get(manifest?.[0]?.Config ?? ''))), variants: () => variantsIn(files.get('index.json')) }
 }
 
+/** Writes one archive entry to `path`, decompressed, and computes its digest. */
 async function spool(content: AsyncIterable<Buffer>, path: string): Promise<SavedBlob> {
   const rest = gathered(content)
   const { value: head = Buffer.alloc(0) } = await rest.next()

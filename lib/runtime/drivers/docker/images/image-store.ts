@@ -1,3 +1,9 @@
+/**
+ * The Docker driver's handling of images on one node. It gets a task's image from a registry, from the cluster's blob store or
+ * from the local engine, and serves the leader's calls about images, builds and volumes.
+ *
+ * A namespace other than `default` may only use an image that was lent to it, which means tagged with a name of that namespace.
+ */
 import { tmpdir } from 'node:os'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../../../base/async/abort.js'
@@ -38,7 +44,7 @@ export interface ReadyImage {
   readonly info: Dockerode.ImageInspectInfo
 }
 
-/** The driver of the peer's present start. */
+/** What the store needs from the running driver. It is looked up on each use, because each start of the peer has its own driver. */
 export interface StoreDriver {
   readonly engine: Engine
   readonly dir: string | undefined
@@ -52,7 +58,7 @@ export interface StoreDriver {
   withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void>
 }
 
-/** How the leader knows the tasks that wait for a pull. */
+/** Identifies to the leader which tasks are waiting for a pull. */
 interface Requester {
   /** As the task's spec names it. */
   readonly image: string
@@ -65,7 +71,7 @@ interface SharedPull {
   waiting: number
 }
 
-/** An image is protected for this long after a task asked for it. By then the task's container protects it. */
+/** An image is protected from pruning for this long after a task asked for it. By then the task's container protects it. */
 const untilCreatedMs = 5_000
 
 /** The images and volumes of one Docker engine. */
@@ -83,7 +89,7 @@ export class DockerStore implements EngineStore {
   readonly #builds = new Builds()
   readonly #cache = new BuildCache(() => this.#driver().dir)
   readonly #helpers: CredentialHelpers
-  /** By name, the end of the last load of a stored image. */
+  /** The last queued load from the cluster's blob store, by image name. */
   readonly #loads = new Map<string, Promise<unknown>>()
   readonly #pulls = new Map<string, SharedPull>()
 
@@ -164,7 +170,7 @@ export class DockerStore implements EngineStore {
   }
 
   connect(host: EngineStoreHost): void {
-    // A helper has the rights of the node, which no other namespace than `default` may borrow.
+    // A credential helper acts with the node's permissions, so only the `default` namespace may use it.
     const credentials: EngineStoreHost['credentials'] = async (image, signal, namespace) =>
       (namespace === undefined ? await queryCredentialHelper(this.#helpers, parseImage(image).registry, signal) : undefined) ??
       (await host.credentials(image, signal, namespace))
@@ -236,7 +242,10 @@ export class DockerStore implements EngineStore {
     return await abortable(queued.finally(forget), signal, 'load')
   }
 
-  /** A namespace that has had the image on this node needs no registry. */
+  /**
+   * Gets a registry image for `owner`. A namespace must first prove its access at the registry, unless the image was already lent
+   * to it on this node.
+   */
   async #fetchFor(
     owner: Scoped,
     engine: Engine,
@@ -274,7 +283,8 @@ export class DockerStore implements EngineStore {
     if (present !== undefined && fitOf(present.info, wanted) === 'exact') return present
     // A pull of a bare tag would replace an image that the user has put there.
     if (present !== undefined && platform === undefined && !name.includes('@')) return present
-    // Another platform must not take the digest from the engine's own, and the reverse.
+    // The classic store holds one image per digest, so the images for the engine's platform and for another must not replace each
+    // other.
     const isSecond = present !== undefined || wanted !== own
     const variant = isSecond ? await this.#fetchVariant(requester, engine, name, wanted, signal) : undefined
     if (variant !== undefined) return variant
@@ -350,7 +360,10 @@ export class DockerStore implements EngineStore {
   }
 }
 
-/** In containerd's store an image loses its repository's name when the tag moves on. Its id is its digest. */
+/**
+ * Finds an image by its reference, or else by its digest alone. In containerd's store the id is the digest, and an image loses
+ * its repository's name when the tag moves to another image.
+ */
 async function findPulled(engine: Engine, image: string, signal: AbortSignal): Promise<ReadyImage | undefined> {
   const { digest } = parseImage(image)
   for (const name of digest === undefined ? [image] : [image, digest]) {
@@ -374,7 +387,10 @@ function describedAs(info: Dockerode.ImageInspectInfo, platform: string): Docker
   return { ...info, Os, Architecture }
 }
 
-/** Prefers the ids that the tag had at deploy. The tag itself serves a node that received the image later. */
+/**
+ * Finds an image that was deployed from a node's engine, without a registry. Prefers the ids that its tag had at deploy time. A
+ * node that received the image later falls back on the tag.
+ */
 async function findLocal(
   engine: Engine,
   owner: Scoped,

@@ -1,4 +1,7 @@
-/** containerd's store exports each layer with the compression that its registry had. */
+/**
+ * Decompresses the gzip or zstd layers of an exported image. containerd's image store exports each layer with the compression
+ * that it had in the registry.
+ */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { Duplex, PassThrough } from 'node:stream'
@@ -12,7 +15,7 @@ const { createZstdDecompress } = zlib as { readonly createZstdDecompress?: (opti
 export async function decompressorFor(head: Buffer, chunkSize: number): Promise<Duplex> {
   if (head.toString('hex', 0, 2) === '1f8b') return zlib.createGunzip({ chunkSize })
   if (head.toString('hex', 0, 4) !== '28b52ffd') return new PassThrough()
-  // The program comes first, because it is sure to read the many frames of a `zstd:chunked` layer.
+  // The `zstd` program is preferred to Node's zlib, because it reliably reads the many frames of a `zstd:chunked` layer.
   const hasProgram = await new Promise((resolve) => execFile('zstd', ['--version'], (error) => resolve(error === null)))
   return hasProgram ? Duplex.from(throughZstd) : (createZstdDecompress?.({ chunkSize }) ?? new PassThrough())
 }

@@ -1,5 +1,6 @@
 /**
- * Asks a registry without an engine: checks a login, finds a tag's digest, lists the platforms of an image, and downloads layers.
+ * An HTTP client for image registries that needs no Docker engine. It checks credentials, resolves a tag to its digest, lists an
+ * image's platforms and downloads layers.
  * @see The OCI distribution specification, and Docker's token authentication
  */
 import { createHash } from 'node:crypto'
@@ -82,7 +83,7 @@ export async function lookUpTag(
   }
 }
 
-/** Fetches the manifest and computes its digest, instead of taking the registry's word. Never rejects. */
+/** Fetches the manifest and computes its digest, instead of trusting the digest that the registry reports. Never rejects. */
 export async function hashManifest(reference: ImageReference, access: RegistryAccess): Promise<RegistryAnswer> {
   try {
     const fullResponse = await request('GET', reference.registry, manifestPath(reference), access)
@@ -94,7 +95,7 @@ export async function hashManifest(reference: ImageReference, access: RegistryAc
   }
 }
 
-/** Empty for an image of one platform, and if the registry does not deliver. Never rejects. */
+/** The per-platform images of an index. Empty for a single-platform image, or if the index cannot be fetched. Never rejects. */
 export async function listVariants(reference: ImageReference, access: RegistryAccess): Promise<readonly ImageVariant[]> {
   try {
     const { body } = await request('GET', reference.registry, manifestPath(reference), access)
@@ -178,7 +179,7 @@ function unreachable(error: unknown, { signal }: RegistryAccess): Rejection {
   return { type: 'unreachable', why, ...(/certificate/i.test(why) && { isUntrusted: true }) }
 }
 
-/** Trusts what an engine on this host trusts: the system's authorities, and those in its directory for the registry. */
+/** The CA certificates that a Docker engine on this host would trust: the system's, and those in `certs.d` for the registry. */
 async function authoritiesFor(registry: string): Promise<readonly string[]> {
   const dir = `/etc/docker/certs.d/${registry}`
   const own = (await readdir(dir).catch(() => [])).filter((name) => name.endsWith('.crt')).map((name) => `${dir}/${name}`)

@@ -1,4 +1,7 @@
-/** Decides which of an engine's images a namespace may use. The tags of `scopedImage` record the decision. */
+/**
+ * Decides which of an engine's images a namespace (tenant) may use, since all namespaces share the engine. Lending an image
+ * grants that access: it adds tags that are specific to the namespace, named by `scopedImage`.
+ */
 
 import { anySignal } from '../../../../base/async/any-signal.js'
 import { type Credentials, dockerHub, parseImage, registryErrorMessage } from '../../../../model/data/image.js'
@@ -8,12 +11,12 @@ import { accessOf, queryRegistry } from './image-lookup.js'
 import { markerTagOf } from './image-marks.js'
 import { tagImage } from './image-requests.js'
 
-/** The registry's response is small. A longer wait only delays the reason why a task cannot start. */
+/** The registry's response is small. A longer timeout would only delay the report of why a task cannot start. */
 const requestTimeoutMs = 60_000
 
 /**
- * Asks the registry with the namespace's own login, because an engine serves a digest that it has without asking anybody.
- * Resolves with the reference to pull. That has a digest, so the pull moves no tag.
+ * Checks that the namespace's own credentials give access to the image, because an engine uses a cached digest without contacting
+ * the registry. Resolves with the reference to pull. It includes the digest, so the pull moves no tag.
  * @throws {Error} if the registry does not deliver the image
  */
 export async function pinForTenant(
@@ -38,7 +41,10 @@ export async function pinForTenant(
   return `${image.replace(/@.*/, '')}@${response.digest}`
 }
 
-/** Lets the namespace use the image by its id and by `name`. The markers let the cluster remove the tags with the image. */
+/**
+ * Lets the namespace use the image by its id and by `name`. Each tag gets a marker tag, so that the cluster can remove it with
+ * the image.
+ */
 export async function lendImage(
   { engine, cluster }: { readonly engine: Engine; readonly cluster: string },
   owner: Scoped,

@@ -1,4 +1,8 @@
-/** Gives containers the node's DNS server. Where the node cannot provide one, the engine's aliases serve within the node. */
+/**
+ * Points containers at the node's DNS server, which resolves service names across the cluster, and registers each container with
+ * that server (`names`, in the node's proxy). If the node cannot provide DNS, containers fall back on Docker's network aliases,
+ * which only work within the node.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../../../base/errors.js'
 import { dnsAddressOf, type NamedContainer } from '../../container-names.js'
@@ -24,7 +28,7 @@ export class ContainerDns {
     this.#host = host
   }
 
-  /** Returns what to create the container with. Call `leave` afterwards, also after a failure. */
+  /** Registers a task's container, and returns the settings to create it with. Call `leave` afterwards, even after a failure. */
   async join(task: NetworkUser, networks: readonly NetworkAttachment[], info: EngineInfo): Promise<ContainerDnsConfig> {
     const { names } = this.#host
     const bridges = networks.flatMap(({ bridge }) => bridge ?? [])
@@ -32,7 +36,8 @@ export class ContainerDns {
     const host = await hostDns()
     const { servers = [], options = [] } = task.spec.container?.dns ?? {}
     const isInternal = task.spec.networks.every(({ engine }) => engine?.internal === true)
-    // Without the engine's resolver there must be no next server: musl asks all servers at once and takes the first answer.
+    // The default bridge lacks Docker's embedded resolver, so no fallback server may be listed there: musl queries all servers at
+    // once and takes the first response.
     const { next, forwardTo } = bridges[0].isShared
       ? { next: [], forwardTo: host.servers }
       : planServers(servers, isInternal, host)
@@ -43,8 +48,8 @@ export class ContainerDns {
       await names.setContainer(task.id, container)
     } catch (cause) {
       await this.#set(task.id, undefined)
-      // The other containers have no aliases, so this container would not even find those.
-      // On a routed network, a container that finds only this node's members would form a cluster of its own.
+      // Falling back on aliases is no option in two cases. Registered containers have no aliases, so this one would not even find
+      // those. And on a routed network, clustered software that finds only this node's members would form a cluster of its own.
       if (this.#joined.size > 0 || networks.some(({ address }) => address !== undefined))
         throw new Error(`service names cannot be set up: ${messageOf(cause)}`, { cause })
       this.#report(messageOf(cause))
@@ -71,6 +76,7 @@ export class ContainerDns {
     this.#joined.set(task.id, { ...joined, container: { ...joined.container, forwardTo: (await hostDns()).servers } })
   }
 
+  /** Tells the DNS server that a container has entered a new phase, with its pid and addresses once it runs. */
   entered(task: string, phase: ContainerPhase): void {
     const joined = this.#joined.get(task)
     if (joined === undefined) return

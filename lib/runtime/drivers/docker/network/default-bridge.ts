@@ -59,7 +59,7 @@ export class DefaultBridge {
     return this.#lock.listening ? bridge : undefined
   }
 
-  /** A peer that is away holds no lock, but its containers need the bridge's names when that peer returns. */
+  /** A stopped peer holds no lock, but its containers will need its DNS server on this bridge when it restarts. */
   async #isUsedByOtherNode(): Promise<boolean> {
     const filters = JSON.stringify({ network: [defaultBridgeName], label: [dockerLabels.node] })
     const listed = await this.#engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query: { filters } })
@@ -68,8 +68,9 @@ export class DefaultBridge {
 }
 
 /**
- * Takes the top of the bridge's subnet for virtual addresses. The engine assigns the lowest free address, and a Linux bridge has at
- * most 1,024 ports, so containers never get that far. Undefined if the operator's settings leave no such room. Pure.
+ * Reserves the top of the bridge's subnet for the virtual addresses of services. The engine assigns the lowest free address, and
+ * a Linux bridge has at most 1,024 ports, so containers never get that far. Undefined if the bridge's settings do not allow this.
+ * Pure.
  */
 export function usableBridge({
   IPAM,

@@ -18,7 +18,7 @@ export async function hostDns(): Promise<HostDns> {
   return readHostDns(daemon, system, resolved)
 }
 
-/** Takes the texts of the three files. Pure. */
+/** Parses the contents of `daemon.json`, `/etc/resolv.conf` and systemd-resolved's `resolv.conf`. Pure. */
 export function readHostDns(daemon: string, system: string, resolved: string): HostDns {
   const linesOf = (text: string, key: string): readonly string[][] =>
     text.split('\n').flatMap((line) => {
@@ -48,8 +48,10 @@ function listIn(daemon: string, key: string): readonly string[] | undefined {
 }
 
 /**
- * Decides who answers other names. The container asks the `next` servers itself, also while the peer is down. It cannot reach a
- * server on the host's loopback, such as systemd-resolved, so the node forwards to those. Pure.
+ * Chooses the DNS servers for names outside the cluster. The container queries the `next` servers itself, even while the peer is
+ * down. It cannot reach a server on the host's loopback, such as systemd-resolved, so the node forwards queries to those
+ * (`forwardTo`). Pure.
+ * @param own The servers that the task's spec sets.
  */
 export function planServers(
   own: readonly string[],
@@ -62,8 +64,8 @@ export function planServers(
 }
 
 /**
- * With any `ndots` option, the engine's resolver keeps names without a dot to itself, and so hides every service. Returns the
- * options that replace such a list, or undefined if the list may stay. Pure.
+ * With any `ndots` option, Docker's embedded resolver does not forward names without a dot, so service names would not resolve.
+ * Returns the options without `ndots`, or undefined if they need no change. Pure.
  */
 export function planOptions(own: readonly string[], host: HostDns): readonly string[] | undefined {
   const input = (own.length > 0 ? own : host.options).flatMap((option) => option.split(/\s+/))

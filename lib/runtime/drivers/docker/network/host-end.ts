@@ -1,4 +1,4 @@
-/** Tells a container that ended with its engine or its host from one that ended by itself. */
+/** Decides whether a container stopped because its Docker engine or its host shut down, or exited by itself. */
 import { stat } from 'node:fs/promises'
 import type Dockerode from 'dockerode'
 import { isHostStopping } from '../../../../base/systemd.js'
@@ -9,7 +9,7 @@ type Ended = Pick<Dockerode.ContainerInspectInfo['State'], 'StartedAt' | 'Finish
 /** The codes that a starting engine gives to containers that it finds dead, or kills. */
 const codesOfRecovery = [137, 255]
 
-/** @throws if the engine does not answer */
+/** @throws if the engine does not respond */
 export async function endedWithHost(engine: Engine, state: Ended): Promise<boolean> {
   // At a shutdown, systemd may signal the containers before it stops their engine and the peer.
   const [startedAtMs, isStopping] = await Promise.all([engineStartMs(engine), isHostStopping()])
@@ -26,17 +26,19 @@ export function endedBeforeEngineStart({ StartedAt, FinishedAt, ExitCode }: Ende
 }
 
 /**
- * The API has no start time. Docker creates its default network anew at each start, after it has dealt with the containers of
- * the last. The socket serves for engines without that network, but it outlasts the engine if systemd holds it.
+ * Estimates when the engine started, which the API does not report. Docker recreates its default network at each start, after it
+ * has dealt with the previous containers. The socket's modification time covers engines without that network, but the socket
+ * outlasts the engine if systemd holds it.
  */
 async function engineStartMs(engine: Engine): Promise<number> {
   const [bridge, socket] = await Promise.all([
     engine.read<Dockerode.NetworkInspectInfo>('/networks/bridge').catch((error: unknown) => {
       if (statusOf(error) === undefined) throw error
     }),
-    stat(engine.socket).catch(() => undefined), // the network's time may do
+    // the network's creation time may be enough
+    stat(engine.socket).catch(() => undefined),
   ])
   const isDockers = bridge?.Options?.['com.docker.network.bridge.default_bridge'] === 'true'
-  // After the clock was set back, a time in the future would make every end look like the engine's.
+  // Future times are ignored: after the clock was set back, they would make every exit look like an engine restart.
   return Math.max(0, ...[isDockers ? Date.parse(bridge.Created) : 0, socket?.mtimeMs ?? 0].filter((atMs) => atMs <= Date.now()))
 }

@@ -1,4 +1,8 @@
-/** Keeps a bridge network on the engine for each cluster network, for as long as a task or a stopped container uses it. */
+/**
+ * Keeps a Docker bridge network on this node for each cluster network, for as long as a task or a stopped container uses it. On a
+ * routed network, the cluster assigns the subnet and each task's address, which other nodes can reach. Other networks get a
+ * subnet from the node's pools, unless they specify one.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
@@ -70,7 +74,10 @@ export class BridgeNetworks {
       this.#prepared.set(task.id, await this.#routes.prepare(networksOf(task), signal))
   }
 
-  /** A container may outlive its task for a while, for example if the engine was away. Its address is reused only after its end. */
+  /**
+   * Waits until no running container has one of the task's routed addresses, then connects its routes. An earlier container may
+   * outlive its task, for example if the engine was unreachable.
+   */
   async beforeStart(task: NetworkUser, signal: AbortSignal): Promise<void> {
     for (const { routed } of networksOf(task))
       while (routed && (await this.#hasAddress(routed.address, signal))) await sleep(addressPollMs, undefined, { signal })

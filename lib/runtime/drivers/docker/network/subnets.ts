@@ -1,7 +1,7 @@
 /** Chooses subnets for engine networks. The engine's own pools last for about 30 networks, so skein takes nothing from them. Pure. */
 import { formatIPv4, formatSubnet, type Subnet } from '../../../../model/traffic/subnet.js'
 
-/** Room for 1,024 networks. The second pool (RFC 2544) serves hosts that route all of 10.0.0.0/8 elsewhere. */
+/** Enough for 1,024 networks. The second pool (RFC 2544) is for hosts that route all of 10.0.0.0/8 elsewhere. */
 export const defaultPools = ['10.208.0.0/12', '198.18.0.0/15']
 /** A /22 holds 509 containers in its lower half. A larger subnet would leave room for fewer networks than a cluster may have. */
 export const subnetSize = 1024

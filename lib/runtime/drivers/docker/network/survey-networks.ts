@@ -30,7 +30,11 @@ export async function usedRanges(listed: readonly Listed[], isOwn = (_network: L
   ]
 }
 
-/** No bridge may be created or removed meanwhile, or its interface would look like a stranger's. */
+/**
+ * Reports what matters for routed networks, whose container addresses work across nodes: the ranges that this host uses, the
+ * routed addresses of its containers, and anything that prevents routing. No bridge may be created or removed meanwhile, or its
+ * interface would look like another program's.
+ */
 export async function surveyNetworks(
   engine: Engine,
   node: string,
@@ -60,7 +64,7 @@ export async function surveyNetworks(
   }
 }
 
-/** That backend drops packets by their interface, in tables where no rule of iptables can accept them first. */
+/** Docker's nftables backend drops packets by their interface, in tables where no iptables rule can accept them first. */
 function firewallBlocker({ FirewallBackend }: EngineInfo): string | undefined {
   return FirewallBackend?.Driver.startsWith('nftables')
     ? "Docker's nftables backend drops packets from other nodes; start dockerd with --firewall-backend=iptables"

@@ -1,4 +1,8 @@
-/** A node's retained containers, the tasks that have them, and the leader's latest list. It performs no I/O. */
+/**
+ * A node's in-memory bookkeeping of retained containers. In Compose mode, a container is kept when its task ends, and a later
+ * task with the same service, slot and key claims it and starts it again. The leader assigns the keys, and sends a retention list
+ * of what to keep for each service. No I/O.
+ */
 
 import { type Deferred, deferred } from '../../../../base/async/deferred.js'
 import { type SetAsideContainer, setAsideReportedMax } from '../../../../model/nodes/set-aside.js'
@@ -13,7 +17,7 @@ export class ContainerLedger {
   readonly #node: string
   /** By name, oldest first. */
   readonly #records = new Map<string, ContainerRecord>()
-  /** By name, the containers that a task has now. Each resolves at its release. */
+  /** The containers that a task has claimed, by name. Each promise resolves when the claim is released. */
   readonly #claims = new Map<string, Deferred<void>>()
   readonly #retentions = new Map<string, ContainerRetention>()
   #hasList = false
@@ -52,7 +56,7 @@ export class ContainerLedger {
     this.#claims.delete(name)
   }
 
-  /** Undefined if no task has the container. */
+  /** Resolves when the container's claim is released. Undefined if it is not claimed. */
   released(name: string): Promise<void> | undefined {
     return this.#claims.get(name)?.promise
   }
@@ -71,7 +75,7 @@ export class ContainerLedger {
     return found && { slot: found.slot, key: found.key, taskAtMs: found.createdAtMs }
   }
 
-  /** The container that the task would start again. A task that starts beside its predecessor gets none. */
+  /** The container that the task would reuse. A task that starts while its predecessor keeps running gets none. */
   candidateFor(task: TaskRef): ContainerRecord | undefined {
     const key = this.keyOf(task)
     if (key === undefined) return undefined
@@ -81,7 +85,7 @@ export class ContainerLedger {
     return !task.isHeld && matches.some(keepsRunning) ? undefined : matches[0]
   }
 
-  /** Takes the leader's list, and returns whether it has changed a record. */
+  /** Applies the leader's retention list, and returns whether that changed a record. */
   apply({ set, drop }: RetentionUpdate, type: 'complete' | 'incremental', nowMs: number): boolean {
     if (type === 'complete') this.#retentions.clear()
     const known = new Set(this.#retentions.keys())
@@ -103,7 +107,9 @@ export class ContainerLedger {
     return before.some((record) => record !== this.get(record.name))
   }
 
-  /** Whether the container goes once no task has it. After a start-first restart, the one that still runs stays. */
+  /**
+   * Whether the container is to be removed once no task claims it. After a start-first restart, the one that still runs is kept.
+   */
   isUnwanted(record: ContainerRecord): boolean {
     if (record.isDiscarded) return true
     if (record.key === undefined) return this.#hasList
@@ -112,12 +118,13 @@ export class ContainerLedger {
     return record.setAside === undefined && this.all.some(isSuccessor)
   }
 
-  /** By the id of a cluster network. */
+  /** The networks that reusable containers still need, by cluster network id. */
   networks(): ReadonlyMap<string, RetainedNetwork> {
     const wanted = this.all.filter((record) => canReuseContainer(record, record))
     return new Map(wanted.flatMap(({ networks = {} }) => Object.entries(networks)))
   }
 
+  /** The newest containers that are set aside: they are never reused, but not removed either. */
   setAside(): readonly SetAsideContainer[] {
     return this.all
       .flatMap(({ name, service, setAside, isDiscarded }) =>

@@ -1,4 +1,7 @@
-/** The file in which a node records the containers that outlast their tasks. */
+/**
+ * Reads and writes `containers.json`, in which a node records its retained containers. In Compose mode, a container is kept when
+ * its task ends, so that the slot's next task can start it again.
+ */
 
 import { mkdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -13,13 +16,16 @@ export interface ContainerRecord {
   readonly name: string
   readonly service: string
   readonly slot: number
-  /** Absent until the leader has sent it, for a container that was started without one. */
+  /**
+   * Only a task with the same key may reuse the container. If the container was started without one, it is absent until the
+   * leader sends it.
+   */
   readonly key?: string
   /** The last task that has claimed the container. */
   readonly task: string
   /** When the leader created that task. */
   readonly taskAtMs?: number
-  /** The run before that task's. While the engine shows this `StartedAt`, the task has not started. */
+  /** The container's run before that task claimed it. While the engine still shows this `StartedAt`, the task has not started. */
   readonly previous?: { readonly startedAt: string; readonly logEndMs: number }
   /** By the id of a cluster network. The container's DNS address lies in its first subnet. */
   readonly networks?: Readonly<Record<string, RetainedNetwork>>
@@ -27,7 +33,7 @@ export interface ContainerRecord {
   readonly history?: RunHistory
   /** The container is removed as soon as no task has it. */
   readonly isDiscarded?: boolean
-  /** No task gets the container again. */
+  /** Set if the container is never to be reused, but is not removed either. */
   readonly setAside?: { readonly reason: SetAsideContainer['reason']; readonly atMs: number }
 }
 
@@ -78,7 +84,8 @@ export class RecordFile {
       this.#written = await readFile(this.#path, 'utf8')
       return read(storedRecords, JSON.parse(this.#written), this.#path)
     } catch {
-      return undefined // the containers' labels take its place
+      // the caller falls back on the containers' labels
+      return undefined
     }
   }
 

@@ -1,4 +1,11 @@
-/** Hands a slot's container from task to task, and removes it when the leader says so. `rules` has the decisions. */
+/**
+ * Reuses containers in Compose mode, so that their files survive a restart, as with Docker Compose. When a task ends, its
+ * container is stopped and retained on the node. The next task with the same slot and key (assigned by the leader) claims it and
+ * starts it again. It is removed when the leader's retention list drops it. A container that cannot be reused is set aside: kept
+ * and reported, but never started.
+ *
+ * `rules.ts` makes the decisions; this class calls the engine and saves the records.
+ */
 
 import { randomUUID } from 'node:crypto'
 import type Dockerode from 'dockerode'
@@ -51,7 +58,11 @@ export class RetainedContainers {
     this.#file = parts.dir === undefined ? undefined : new RecordFile(parts.dir)
   }
 
-  /** Never rejects. @param tasks Those that may have run under the last peer. Their containers stay until the leader's list. */
+  /**
+   * Loads the records. Never rejects.
+   * @param tasks The tasks that may have run before the peer restarted. Their containers are kept until the leader's list
+   * arrives.
+   */
   async open(tasks: readonly Assigned[] = []): Promise<void> {
     this.#opened ??= this.#file?.read().then((records) => {
       this.#needsRebuild = records === undefined
@@ -64,14 +75,17 @@ export class RetainedContainers {
         this.ledger.put(newRecord(task))
   }
 
-  /** Where the task's lines are. Undefined if its container has passed to another task. */
+  /**
+   * The container that has the task's log, and the time after which its lines are this task's. Undefined if the container has
+   * passed to another task.
+   */
   sourceOf(task: Assigned): { readonly id: string; readonly afterMs?: number | undefined } | undefined {
     const record = this.ledger.all.findLast((each) => each.task === task.id)
     if (record !== undefined) return { id: record.name, afterMs: record.previous?.logEndMs }
     return this.ledger.get(containerName(task)) ? undefined : { id: containerName(task) }
   }
 
-  /** The container that the task has started under the last peer. */
+  /** The container that the task started before the peer restarted, if any. */
   async findStarted(task: Assigned): Promise<InspectedContainer | undefined> {
     const name = this.sourceOf(task)?.id
     const found = name === undefined ? undefined : await ownContainer(this.#parts.engine, this.#parts.node, name)
@@ -87,7 +101,7 @@ export class RetainedContainers {
     this.ledger.claim(record.name)
   }
 
-  /** Returns whether `sweep` has work. */
+  /** Applies the leader's retention list. Returns whether `sweep` has work to do. */
   retain(update: RetentionUpdate, type: 'complete' | 'incremental'): boolean {
     if (this.#file === undefined) return false
     return this.ledger.apply(update, type, Date.now()) || (type === 'complete' && this.ledger.all.length > 0)
@@ -120,14 +134,17 @@ export class RetainedContainers {
     if (record.key !== undefined) await this.#save()
   }
 
-  /** What the error of a failed run adds, if the container's own files may be the cause. */
+  /** Advice to add to the error of a failed run, if files left in the reused container may be the cause. */
   adviceOn(task: string, run: ContainerRun): string | undefined {
     const { previous, history = noRuns } = this.ledger.claimedBy(task) ?? {}
     const isSuspect = previous !== undefined && (history.hasWorked || run.ending === 'refused')
     return isSuspect && isFailedRun(history, run) ? recreateAdvice : undefined
   }
 
-  /** Ends the task's claim. The container stays unless it is unwanted. @param ending Undefined if the engine is away. */
+  /**
+   * Ends the task's claim. The container is kept unless it is unwanted.
+   * @param ending Undefined if the engine is unreachable.
+   */
   async release(task: string, ending: ContainerEndReason | undefined): Promise<void> {
     const { ledger } = this
     const record = ledger.claimedBy(task)
@@ -148,7 +165,10 @@ export class RetainedContainers {
     await this.#save()
   }
 
-  /** Frees the name of a retained container, because a restored manager has reused its task's id. False if there is none. */
+  /**
+   * Renames a retained container to free its name, because a manager restored from a backup has reused its task's id. False if
+   * there is no such container.
+   */
   async vacate(name: string): Promise<boolean> {
     await (this.ledger.released(name) ?? this.#cleanups.get(name))
     const record = this.ledger.get(name)
@@ -172,7 +192,7 @@ export class RetainedContainers {
       const isRetained = record?.setAside !== undefined && !record.isDiscarded
       return record !== undefined && !isRetained && !this.ledger.released(name)
     }
-    // With any other user, the volume stays anyway.
+    // If any other container uses the volume, it cannot be deleted anyway.
     for (const name of names.every(isIdle) ? names : []) {
       while (this.#cleanups.has(name)) await this.#cleanups.get(name)
       if (isIdle(name)) await this.#exclusively(name, () => this.#removeFromEngine(name))
@@ -187,7 +207,7 @@ export class RetainedContainers {
     return listed.filter(({ Labels }) => this.ledger.get(Labels[dockerLabels.container]) === undefined)
   }
 
-  /** Stops the containers that no task has, and removes the unwanted ones. */
+  /** Stops the unclaimed containers, and removes the unwanted ones. */
   async sweep(): Promise<void> {
     const outcomes = await Promise.allSettled(this.ledger.all.map(({ name }) => this.#tidy(name)))
     await this.#save()
@@ -230,6 +250,7 @@ export class RetainedContainers {
     })
   }
 
+  /** Rebuilds the records from the containers' labels, if the file was missing or damaged. */
   #rebuild(listed: readonly Dockerode.ContainerInfo[]): void {
     for (const { Labels, State } of this.#needsRebuild ? listed : []) {
       const {
@@ -274,7 +295,7 @@ export class RetainedContainers {
     const before = this.#reported
     this.#reported = JSON.stringify(this.ledger.setAside())
     if (this.#reported !== before) this.#parts.statusChanged()
-    // A file without the records that the labels will give would pass for complete.
+    // Nothing is written before the records are rebuilt from the labels, because a partial file would later be taken as complete.
     if (!this.#needsRebuild) await this.#file?.write(() => this.ledger.all)
   }
 }

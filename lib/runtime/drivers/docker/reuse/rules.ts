@@ -1,4 +1,8 @@
-/** Decides which containers are kept, started again, set aside or removed. Pure. */
+/**
+ * The rules for reusing containers in Compose mode, where a stopped container is started again by the next task with the same
+ * slot and key. The leader assigns the keys, and lists what to retain. A container that cannot be reused is either removed or set
+ * aside: kept with its files, but never started. Pure.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { SetAsideContainer } from '../../../../model/nodes/set-aside.js'
@@ -11,7 +15,7 @@ import type { ContainerRecord, RunHistory } from './records.js'
 export const recreateAdvice =
   'its container was started again with its files; `skein compose up -d --force-recreate` replaces it, and erases all files outside volumes'
 
-/** What the leader has said about a container's service. */
+/** The entry for a container's service in the leader's retention list. */
 export interface RetentionListing {
   readonly retention: ContainerRetention | undefined
   /** The leader has removed the service. */
@@ -20,7 +24,10 @@ export interface RetentionListing {
   readonly isFirst: boolean
 }
 
-/** A container is removed only on evidence that the leader has removed it. */
+/**
+ * A container is removed only on evidence that the leader no longer wants it. `unknown` means that the leader may never have
+ * known it.
+ */
 export function decideRemoval(record: ContainerRecord, listing: RetentionListing, node: string): 'keep' | 'remove' | 'unknown' {
   const { retention, isDropped, isFirst } = listing
   if (isDropped) return 'remove'
@@ -52,7 +59,10 @@ export function canReuseContainer(
   return record.service === service && record.slot === slot && record.key === key
 }
 
-/** Compose mode gives every container one of these health settings. Only the leader knows the mode for certain. */
+/**
+ * Guesses from the spec whether the task is in Compose mode, which gives every container one of these health settings. Only the
+ * leader knows the mode for certain.
+ */
 export function mayGetKey({ spec: { health, container, selfFenceAfterMs, attach } }: Assigned): boolean {
   const hasSetting = health?.reportOnly !== undefined || health?.disabled === true
   return hasSetting && container?.labels?.[stackLabel] !== undefined && selfFenceAfterMs === undefined && attach === undefined
@@ -69,7 +79,7 @@ export interface ContainerRun {
 
 export const noRuns: RunHistory = { failures: 0, hasWorked: false, hasCrashed: false }
 
-/** SIGKILL and SIGTERM come from outside, and say nothing about the container's files. */
+/** The exit codes of SIGKILL and SIGTERM. Those come from outside, so they do not suggest a problem with the container's files. */
 const killedCodes = [137, 143]
 
 export function historyAfter(history: RunHistory, run: ContainerRun): RunHistory {
@@ -94,7 +104,10 @@ export interface ContainerStartInfo {
   readonly hasSetAside: boolean
 }
 
-/** Anything but `reuse` gives the task a new container. A reason sets the old one aside. */
+/**
+ * Decides whether a task may start the retained container. With any result but `reuse`, the task gets a new container, and the
+ * old one is discarded or set aside for the reason returned.
+ */
 export function startOf(record: ContainerRecord, info: ContainerStartInfo): 'reuse' | 'discard' | SetAsideContainer['reason'] {
   const { volumes, wantedVolumes, wantedIds, failuresMax = Number.POSITIVE_INFINITY, hasSetAside } = info
   const { history = noRuns, genericIds = wantedIds } = record

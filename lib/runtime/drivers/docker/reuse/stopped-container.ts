@@ -1,4 +1,7 @@
-/** The engine calls for a container between two of its runs. */
+/**
+ * Docker API calls that prepare a stopped container to be started again. In Compose mode, a slot's next task reuses the container
+ * of the previous one.
+ */
 
 import type Dockerode from 'dockerode'
 import { type ContainerSetup, endpointOf, type NetworkAttachment } from '../create-body.js'
@@ -29,7 +32,7 @@ export function runOf(
   return { ending, exitCode: ExitCode, lastedMs: Date.parse(FinishedAt) - Date.parse(StartedAt) }
 }
 
-/** The engine may stamp a run's last lines after its `FinishedAt`. */
+/** The time at which the container's log ends. The engine may timestamp the last lines later than `FinishedAt`. */
 export async function logEndOf(engine: Engine, { Id, State, Config }: InspectedContainer): Promise<number> {
   let endMs = Math.max(0, Date.parse(State.FinishedAt) || 0)
   try {
@@ -43,7 +46,10 @@ export async function logEndOf(engine: Engine, { Id, State, Config }: InspectedC
   return endMs
 }
 
-/** A prune removes the networks of stopped containers. The new network has another id, which the container does not know. */
+/**
+ * Reconnects the container to networks that were recreated, and so have a new id. A prune removes the networks of stopped
+ * containers.
+ */
 export async function reconnectNetworks(
   engine: Engine,
   { Id, NetworkSettings }: InspectedContainer,
@@ -61,8 +67,8 @@ export async function reconnectNetworks(
 }
 
 /**
- * Creates the folders that the leader allows to be created now, but that had to exist when the container was created. The peer may
- * lack the permission, so the engine does it for a container whose start then fails.
+ * Creates the bind mount sources that the leader now allows to be created, but that had to exist when the container was created.
+ * The peer may lack the permission, so the engine creates them for a temporary container, whose start then fails on purpose.
  */
 export async function createFolders(
   engine: Engine,

@@ -1,4 +1,7 @@
-/** One request as a line of JSON. The query, the cookies and all headers but `User-Agent` stay out: they may hold credentials. */
+/**
+ * Formats one HTTP request as a line of JSON for the access log. The query, cookies and all headers but `User-Agent` are omitted,
+ * because they may hold credentials.
+ */
 import type { RequestContext } from './request-context.js'
 
 /** Longer texts are cut, so that a client cannot push other lines out of the log with a few requests. */

@@ -1,4 +1,7 @@
-/** Gathers work until the event loop has read from all sockets. Writing in one go takes much less CPU time than in turn with reads. */
+/**
+ * Defers work until the event loop has read from all sockets. Batching the proxy's writes takes much less CPU time than
+ * interleaving them with reads.
+ */
 
 const waiting: (() => void)[] = []
 

@@ -1,4 +1,7 @@
-/** The part of a request's body that a task has been sent, kept until the task can no longer refuse it. Pure. */
+/**
+ * Buffers the part of a request's body that the proxy has sent to a task, so that the request can be retried if the task refuses
+ * it. A copy that exceeds its own limit or the shared budget is dropped. Pure.
+ */
 import { httpLimits } from './limits.js'
 
 /** What the copies of one proxy hold together, beyond the `ownCopyBytes` of each. */

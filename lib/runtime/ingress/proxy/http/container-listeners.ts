@@ -1,4 +1,7 @@
-/** Finds out where a container listens. Reads Linux's /proc, so the image needs no tools. */
+/**
+ * Finds the TCP ports on which a container listens, to explain a refused connection. It reads the host's /proc, so the image
+ * needs no tools.
+ */
 import { readdir, readFile } from 'node:fs/promises'
 import { type TaskPort, variableOf } from '../../../../model/traffic/port.js'
 

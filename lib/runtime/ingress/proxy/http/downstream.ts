@@ -1,17 +1,17 @@
-/** One request on the client's side, whichever version of HTTP the client speaks. */
+/** The client's side ("downstream") of a proxied request: one interface for HTTP/1 and HTTP/2, and its HTTP/1 implementation. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex, Readable, Writable } from 'node:stream'
 import { resetConnection } from '../splice.js'
 import { afterReads } from './after-reads.js'
 import { hasBody, headText, pairsOf, type RequestHead } from './messages.js'
 
-/** Headers and trailers are names and values in turn. */
+/** Headers and trailers are flat lists of alternating names and values, like Node's `rawHeaders`. */
 export interface Downstream {
   readonly head: RequestHead
   readonly body: Readable | undefined
   /** The socket, or the stream of HTTP/2. Destroying it affects no other request that is being served. */
   readonly carrier: Duplex
-  /** Takes the body of the response. Emits `timeout` after a silence, and `close` at the end of the request. */
+  /** Receives the response body. Emits `timeout` when it has been idle too long, and `close` at the end of the request. */
   readonly sink: Writable
   /** Complete once the body has ended. */
   trailers(): readonly string[]
@@ -26,7 +26,7 @@ export interface Downstream {
   end(trailers: readonly string[]): void
   /** Ends a response so that the client sees that it is incomplete. */
   breakOff(): void
-  /** 0 allows any silence. */
+  /** Sets the idle timeout. 0 disables it. */
   limitSilence(ms: number): void
 }
 
@@ -46,7 +46,10 @@ export class Http1Downstream implements Downstream {
   readonly body: Readable | undefined
   readonly carrier: Duplex
   readonly sink: ServerResponse
-  /** The first chunk waits for the other responses of its turn. Later chunks do not, so they meet backpressure. */
+  /**
+   * The first chunk is delayed, to be written together with the other responses of this event loop turn. Later chunks are not, so
+   * backpressure applies to them.
+   */
   #buffered: Buffer | undefined
   #hasWritten = false
   #isEnded = false

@@ -1,4 +1,10 @@
-/** Passes one request to a task and its response back. Bodies are streamed with backpressure. */
+/**
+ * The last step of the HTTP proxy: forwards one request from the client (downstream) to a task (upstream), and streams the
+ * response back with backpressure. It turns failures into 413, 502, 503 or 504 responses.
+ *
+ * It retries only where that is safe: if an HTTP/2 task refused the stream unread, if a pooled connection closed under a request
+ * without side effects, or if an asset is missing in one version of the service while another version also runs.
+ */
 import type { Duplex, Readable } from 'node:stream'
 import { messageOf } from '../../../../base/errors.js'
 import { withoutPrefix } from '../../../../model/traffic/http-route.js'
@@ -39,7 +45,7 @@ export interface ExchangeDeps extends Pick<ProxyContext, 'dialer' | 'balancer' |
 export interface ExchangeRoute extends RouteOptions {
   readonly to: ServiceDestination
   readonly bodyBytesMax?: number
-  /** The request arrives with the path that these settings give it. */
+  /** The route's current settings for tasks. The request's path has already been rewritten for them. */
   readonly upstream: Upstream
   /** The settings for a task of this version. Undefined if the route has gained an access rule while the request waited. */
   upstreamFor(target: RequestTarget, version: number | undefined): Upstream | undefined
@@ -59,8 +65,9 @@ const continueMs = 1_000
 /** Interim responses have no backpressure. Without a bound they would pile up here for a client that does not read. */
 const interimBytesMax = 256 * 1024
 /**
- * A refusal mostly concerns one connection, so the same task is asked again. That keeps sticky clients and a canary's share.
- * After `ofTask` refusals the task is avoided for `avoidMs`, and after `inAll` the request fails.
+ * Limits for HTTP/2 streams that a task refuses unread. A refusal usually concerns one connection, so the same task is tried
+ * again, which preserves sticky sessions and a canary's share. After `ofTask` refusals the task is avoided for `avoidMs`, and
+ * after `inAll` the request fails.
  */
 const refusals = { ofTask: 3, inAll: 5, avoidMs: 100 }
 
@@ -69,26 +76,26 @@ export class HttpExchange implements ResponseReceiver {
   readonly #request: RequestContext
   readonly #forwarded: ExchangeRoute
   readonly #passage: ProxiedConnection
-  /** As the route's options left them. */
+  /** The request headers after the route's options were applied. */
   readonly #headers: string[]
   /** The version of the chosen task, and its settings. */
   #version: number | undefined
   #upstream: Upstream | undefined
-  /** Asks another version for an asset in place of this exchange. */
+  /** The exchange that has replaced this one, to request a missing asset from another version. */
   #retry: HttpExchange | undefined
   /** Runs while the client waits for status 100. */
   #continueTimer: NodeJS.Timeout | undefined
   #responseTimer: NodeJS.Timeout | undefined
   /** Undefined once the pool or a splice owns the connection. */
   #connected: DialedTask | undefined
-  /** The pool's name for connections of this sender to this port. */
+  /** The pool key for connections with this HTTP client and port. */
   #kind = ''
   #sending: UpstreamRequest | undefined
-  /** Only HTTP/2 can refuse a request unread. */
+  /** The body sent so far, for a retry. It is kept only for HTTP/2, which alone can refuse a request unread. */
   #copy: BodyCopy | undefined
   /** The task of each refusal. */
   readonly #refusedBy: string[] = []
-  /** Set while a canary has not answered. */
+  /** Set while a request to a canary awaits its response. Calling it stops counting the request as pending. */
   #uncount: (() => void) | undefined
   #hasSent = false
   #interimBytes = 0
@@ -202,7 +209,7 @@ export class HttpExchange implements ResponseReceiver {
     const h2c = this.#upstream?.h2c
     if (this.#isOver) return
     const hint = h2c ? (hasResponse ? '' : '; does the task speak h2c?') : isGrpc ? '; gRPC needs a route with h2c' : ''
-    // The task may have closed the kept connection just now. Only a request without effects can be sent again.
+    // The task may have just closed the pooled connection. Only a request without side effects can be sent again.
     const isRepeatable = !hasResponse && isSafe(downstream.head) && downstream.body === undefined
     if (kind === 'refused') this.#onRefusal()
     else if (isRepeatable && kind === 'closed' && this.#isReused) {
@@ -218,7 +225,8 @@ export class HttpExchange implements ResponseReceiver {
     const attempts = this.#refusedBy.push(task)
     request.isRefused = true
     counters.add('refused_streams')
-    // This is as bad as a refused connection. A canary that refuses everything would otherwise pass for a quiet canary.
+    // Repeated refusals count like a refused connection. A canary that refuses everything would otherwise look like one without
+    // traffic.
     if (this.#refusedBy.filter((each) => each === task).length === refusals.ofTask) {
       balancer.avoid(task, performance.now() + refusals.avoidMs)
       dialer.canaries.refused(task)
@@ -232,7 +240,10 @@ export class HttpExchange implements ResponseReceiver {
     }
   }
 
-  /** A page of one version names files that the other version does not have. */
+  /**
+   * After a 404 for an asset, retries on a task of another version, and returns whether it did. During a rollout, a page from one
+   * version may refer to files that the other lacks.
+   */
   #retriesAsset(): boolean {
     const [request, { service }] = [this.#request, this.#forwarded.to]
     const { method, target, downstream } = request
@@ -346,7 +357,10 @@ export class HttpExchange implements ResponseReceiver {
     this.#awaitResponse()
   }
 
-  /** A stream may last for days. Neither a canary's result nor the end of a problem can wait for that. */
+  /**
+   * Counts a stream's response at its head rather than its end. A stream may last for days, and neither a canary's result nor the
+   * resolution of an alert can wait for that.
+   */
   #countEarly(status: number): void {
     this.#request.isCounted = true
     if (status < 500) this.#deps.dialer.traffic.served(this.#forwarded.to.service)
@@ -379,7 +393,10 @@ export class HttpExchange implements ResponseReceiver {
     this.#sending?.resume()
   }
 
-  /** A drain breaks the response off. An orderly end would make a cut stream look complete. */
+  /**
+   * Marks the response as a long-lived stream, which a drain may close. It is then aborted, because a regular end would make it
+   * look complete.
+   */
   #markAsStream(): void {
     const close = (): void => {
       this.#isOver = true

@@ -51,7 +51,7 @@ function itemsOf(header: string | readonly string[] | undefined): readonly strin
   return items.slice(-hopsMax).map((item) => item.trim())
 }
 
-/** Reads a parameter from one element of the `ExchangeRoute` header (RFC 7239 §4). */
+/** Reads a parameter from one element of the `Forwarded` header (RFC 7239 §4). */
 function parameterOf(element: string, name: string): string {
   const pair = element.split(';').find((each) => each.trim().toLowerCase().startsWith(`${name}=`)) ?? ''
   return pair.slice(pair.indexOf('=') + 1).replace(/^"(.*)"$/, '$1')

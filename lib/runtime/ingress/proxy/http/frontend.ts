@@ -1,4 +1,10 @@
-/** The clients' side of the HTTP proxy: TLS, parsing, limits and the lifetime of connections. */
+/**
+ * The client-facing side of a node's HTTP proxy. For each accepted socket, it reads an optional PROXY protocol header, terminates
+ * TLS, chooses HTTP/1 or HTTP/2, and passes each request to `serve`. It enforces the size and time limits, and closes connections
+ * gracefully when the proxy stops or is replaced.
+ *
+ * The Node servers in here never listen: they are handed sockets that were accepted elsewhere.
+ */
 import { createServer, IncomingMessage, type Server, ServerResponse, STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
 import { createServer as createTlsServer, type SecureContext, type TLSSocket, type Server as TlsServer } from 'node:tls'
@@ -48,13 +54,16 @@ export class HttpFrontend {
   readonly #deps: FrontDeps
   readonly #limits: typeof httpLimits
   readonly #http: Server
-  /** By local address, which decides for clients without a server name. Node takes their certificate from the server. */
+  /**
+   * One TLS server for each local address, because the address selects the certificate for clients without SNI, and Node takes
+   * that certificate from the server.
+   */
   readonly #tls = new Map<string, TlsServer>()
   readonly #clients = new Map<Socket, Client>()
   readonly #http2Clients = new Set<Http2Client>()
   /** Clients whose protocol is not known yet. */
   readonly #silent = new Set<Socket>()
-  /** What PROXY headers have said about clients in their TLS handshake, by `keyOf`. */
+  /** The origins from the PROXY headers of clients that go on to a TLS handshake, by `keyOf`. */
   readonly #proxied = new Map<string, RequestOrigin>()
   #isFinishing = false
   #isRetired = false
@@ -99,12 +108,13 @@ export class HttpFrontend {
     for (const [socket, { open }] of this.#clients) if (open.size === 0) socket.destroySoon()
   }
 
+  /** Called when another proxy has taken over. From now on, no connection is kept alive after its response. */
   retire(): void {
     this.#isRetired = true
     this.dismissClients()
   }
 
-  /** Cuts nothing. Each client is sent to a new connection: by its next response, or by GOAWAY. */
+  /** Makes each client reconnect without aborting a request: by `Connection: close` on its open response, or by GOAWAY. */
   dismissClients(): void {
     for (const client of this.#http2Clients) client.finish()
     for (const { open } of this.#clients.values()) for (const response of open) response.shouldKeepAlive = false
@@ -128,7 +138,7 @@ export class HttpFrontend {
     return { scheme, address: source.host, localPort: destination.port, isTrusted: this.#deps.isTrusted(source.host) }
   }
 
-  /** Drops a client that gives no result. */
+  /** Evaluates a client's first bytes without consuming them. Drops the client if they give no result in time. */
   async #peek<T>(socket: Socket, evaluate: (bytes: Buffer) => T | undefined): Promise<T | undefined> {
     this.#silent.add(socket)
     const result = await peek(socket, this.#limits.headMs, evaluate)
@@ -142,7 +152,7 @@ export class HttpFrontend {
     const { counters } = this.#deps
     const serve = (downstream: Downstream): void => {
       this.#deps.serve(downstream, origin)
-      // This client was still connecting at the retirement. Its first requests are served.
+      // This client was still connecting when the proxy was retired. Its first requests are served before the GOAWAY.
       if (this.#isRetired) setImmediate(() => client.finish())
     }
     const client = new Http2Client(socket, { counters, limits: this.#limits, serve })

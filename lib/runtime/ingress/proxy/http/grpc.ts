@@ -1,5 +1,9 @@
-/** What a proxy must know of gRPC: its clients read a failure from `grpc-status`, not from the status of HTTP. Pure. */
+/**
+ * Translates the proxy's own HTTP errors for gRPC clients, which read a failure from `grpc-status` rather than from the HTTP
+ * status. Pure.
+ */
 
+/** gRPC status codes by HTTP status. */
 const codes: Readonly<Record<number, number>> = {
   308: 12,
   400: 13,
@@ -12,11 +16,11 @@ const codes: Readonly<Record<number, number>> = {
   500: 13,
   504: 4,
 }
-/** The route's own redirects have status 308. The others come from forward auth, and lead to a login. */
+/** The gRPC code for redirects other than a route's own 308. Those come from forward auth, and lead to a login page. */
 const unauthenticated = 16
 const unavailable = 14
 
-/** gRPC-Web is not meant. It keeps its status in the body. */
+/** False for gRPC-Web, which keeps its status in the body. */
 export function isGrpc(contentType: string | undefined): boolean {
   return contentType !== undefined && /^application\/grpc(?:[+;]|$)/i.test(contentType)
 }

@@ -1,4 +1,9 @@
-/** Listens for HTTP and HTTPS while any service has routes, and decides what happens to each request. */
+/**
+ * The HTTP router in each node's proxy. It listens on the HTTP and HTTPS ports while any service has routes, and matches each
+ * request to a route by host and path. It responds to ACME challenges, redirects to HTTPS and unmatched requests itself. Any
+ * other request passes the route's options (steps), such as authentication or a rate limit, and then an `HttpExchange` forwards
+ * it to a task.
+ */
 
 import { isIP } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
@@ -29,7 +34,7 @@ type Scheme = keyof HttpPorts
 interface Entry extends ResolvedRoute, ExchangeRoute {
   readonly service: CatalogService
   readonly pem: string | undefined
-  /** The route's options. */
+  /** The route's options, as middleware that runs in order. */
   readonly steps: readonly RouteStep[]
   /** Made at the first handshake. */
   context?: SecureContext
@@ -89,7 +94,10 @@ export class HttpRoutes implements ProxyPart {
     return { port: this.ports[scheme], protocol: 'tcp', address: this.#context.publishAddress() }
   }
 
-  /** Why this node does not try to listen. A service that takes the port wins, so a stack can bring its own proxy. */
+  /**
+   * Why this node does not try to listen for the scheme, if it does not. A service that publishes the same port takes precedence,
+   * so a stack can bring its own reverse proxy.
+   */
   closedReason(scheme: Scheme): string | undefined {
     const claim = this.claimOf(scheme)
     if (claim.port === 0) return `its --${scheme}-port is 0`
@@ -143,7 +151,10 @@ export class HttpRoutes implements ProxyPart {
     })
   }
 
-  /** A request may wait for a task while the routes change, for example in a rollback to a version with a login. */
+  /**
+   * The forwarding settings for a task of this version. Undefined if the route has gained an access rule while the request waited
+   * for a task, for example in a rollback to a version with authentication.
+   */
   #upstreamFor(entry: Entry, target: RequestTarget, version: number | undefined): Upstream | undefined {
     const service = this.#context.catalog.service(entry.service.id) ?? entry.service
     if (service === entry.service) return upstreamOfVersion(service, version, target) ?? entry.upstream
@@ -175,12 +186,18 @@ export class HttpRoutes implements ProxyPart {
   readonly #redirectsOutside = ({ redirectTo = '' }: ResolvedRoute): boolean =>
     URL.canParse(redirectTo) && this.#index.ofHost(new URL(redirectTo).hostname).length === 0
 
-  /** Behind address translation, the local address is not the address that the client used. */
+  /**
+   * The route host for a client without SNI. Behind NAT, the local address is not the one that the client used, so this falls
+   * back on the first IP address with a certificate.
+   */
   #hostAt(local: string): string {
     return this.#addresses.includes(local) ? local : (this.#addresses[0] ?? '*')
   }
 
-  /** The protocol is agreed before any path is known. A wildcard's choice does not bind a host with routes of its own. */
+  /**
+   * One route with `http2: false` disables HTTP/2 for its whole host, because the protocol is negotiated before any path is
+   * known. A wildcard's setting does not apply to a host with routes of its own.
+   */
   #offersHttp2(host: string): boolean {
     const entries = this.#index.ofHost(host)
     return !entries.some((entry) => entry.http2 === false && entry.host === entries[0]?.host)
@@ -249,7 +266,8 @@ export class HttpRoutes implements ProxyPart {
   readonly #ended = (request: RequestContext): void => {
     this.#trace.record(request)
     const { canaries, traffic } = this.#context.dialer
-    // A redirect or a guard's refusal is no load on the service. A failure of the route's options is an error of the service.
+    // A redirect, or a rejection by an access rule, is no load on the service. A failure of the route's options counts as an
+    // error of the service.
     if (request.service === undefined || (!request.isDialled && request.status < 500)) return
     if (!request.isDialled) traffic.arrived(request.service)
     traffic.ended(request.service, request)
@@ -265,7 +283,10 @@ export class HttpRoutes implements ProxyPart {
   }
 }
 
-/** An earlier version may route a longer prefix than the served route does. */
+/**
+ * Whether an escaped `../` could take the request outside its route's path prefix. Earlier versions of the service are checked
+ * too, because they may route a longer prefix.
+ */
 function mayLeaveRoute({ path, service }: Entry, target: RequestTarget): boolean {
   const leaves = ({ version }: CatalogVersion) => mayLeave(upstreamOfVersion(service, version, target)?.path ?? '/', target.path)
   return mayLeave(path, target.path) || service.versions?.some(leaves) === true

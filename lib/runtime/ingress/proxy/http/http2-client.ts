@@ -1,4 +1,7 @@
-/** One client connection of HTTP/2: its limits and its lifetime. WebSockets are not offered, so clients use HTTP/1.1 for them. */
+/**
+ * The proxy's server session for one client connection that uses HTTP/2. It enforces the limits on streams, headers, resets and
+ * idle time. WebSockets are not offered, so clients use HTTP/1.1 for them.
+ */
 import * as http2 from 'node:http2'
 import type { Socket } from 'node:net'
 import type { IngressCounters } from '../counters.js'
@@ -14,7 +17,7 @@ export interface Http2Deps {
   serve(downstream: Downstream): void
 }
 
-/** `node:http` would change another spelling to capitals. */
+/** Only upper-case methods are accepted, because `node:http` would convert others when forwarding. */
 const methodForm = /^(?!CONNECT$)[A-Z][-A-Z_]{0,31}$/
 
 /** Includes one unsent chunk of each response. Node refuses new streams beyond it. */
@@ -97,7 +100,7 @@ export class Http2Client {
       if (stream.rstCode || stream.aborted) this.#abandonedBytes += downstream.queuedBytes
       if (this.#abandonedBytes > abandonedBytesMax) this.finish()
     })
-    // The exchange answers the first silence. A second means that the client does not read.
+    // The code that forwards the request handles the first timeout. A second one means that the client does not read.
     let silences = 0
     stream.on('timeout', () => {
       if (silences++ > 0) downstream.breakOff()
@@ -116,6 +119,7 @@ export class Http2Client {
     downstream.end([])
   }
 
+  /** Rate-limits stream resets with a token bucket, and closes the session of a client that exceeds it. */
   #countReset(): void {
     const { limits, counters } = this.#deps
     if (this.#session.destroyed) return

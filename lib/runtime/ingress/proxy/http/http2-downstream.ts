@@ -1,4 +1,7 @@
-/** One stream of a client that speaks HTTP/2. */
+/**
+ * Adapts one stream of an HTTP/2 client to `Downstream`, the proxy's version-independent interface for reading a request and
+ * writing its response.
+ */
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
 import type { Readable } from 'node:stream'
 import type { Downstream } from './downstream.js'
@@ -58,7 +61,7 @@ export class Http2Downstream implements Downstream {
   /** Node sends the head by itself. */
   flush(): void {}
 
-  /** Node has ended a response that may have no body. */
+  /** Discards the chunk if Node has already ended the response, as it does for one that must have no body. */
   write(chunk: Buffer): boolean {
     if (!this.sink.writable) return true
     this.queuedBytes = this.sink.writableLength + chunk.length

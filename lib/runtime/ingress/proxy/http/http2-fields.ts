@@ -1,7 +1,7 @@
 /** Converts between lists of headers and the objects that Node's HTTP/2 uses. Pure. */
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http2'
 
-/** HTTP/2 forbids them (RFC 9113 §8.2.2). */
+/** The connection-specific headers, which HTTP/2 forbids (RFC 9113 §8.2.2). */
 const ofConnection = new Set([
   'connection',
   'keep-alive',

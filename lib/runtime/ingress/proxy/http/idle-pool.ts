@@ -1,4 +1,7 @@
-/** Keeps connections to tasks between requests. They close when their task leaves, so a drain waits only for open requests. */
+/**
+ * The HTTP proxy's keep-alive pool of connections to tasks. A task's idle connections close as soon as it must get no more
+ * requests, so that a drain waits only for open requests.
+ */
 import type { Duplex } from 'node:stream'
 import type { ProxyContext } from '../context.js'
 import type { DialedTask } from '../dialer.js'
@@ -25,7 +28,9 @@ export class IdlePool {
     context.dialer.onLeave((task) => this.#closeTask(task))
   }
 
-  /** @param kind Names the port and the sender. A sender keeps state on its connections. */
+  /**
+   * @param kind Identifies the port and the HTTP client (undici, node or h2c), since each client keeps state on its connections.
+   */
   take(task: string, kind: string): Duplex | undefined {
     const pooled = this.#idle.get(task)?.get(kind)?.findLast(isUsable)
     return pooled && this.#takeOut(pooled)

@@ -1,4 +1,8 @@
-/** A proxy's responses to the leader: holds, ACME challenges, addresses for tasks, and the checks of `skein why`. */
+/**
+ * Handles the leader's requests to a node's proxy: pausing a service's traffic (a hold), serving ACME challenges, reporting
+ * canary results, idle times and task addresses, and the connectivity checks of `skein why`. A failed check responds with a
+ * `problem`.
+ */
 import { once } from 'node:events'
 import { networkInterfaces } from 'node:os'
 import { messageOf } from '../../../../base/errors.js'

@@ -1,3 +1,5 @@
+/** The size limits and timeouts of each node's HTTP proxy. */
+
 export const httpLimits = {
   requestHeadBytes: 16 * 1024,
   responseHeadBytes: 64 * 1024,
@@ -12,7 +14,10 @@ export const httpLimits = {
   /** Streams that a client may reset at once, and then each second. A reset frees the stream, so `streams` does not bound them. */
   resets: 500,
   resetsPerSecond: 100,
-  /** The copy of one body, for a task that refuses the stream. Flow control lets little more go out before a refusal arrives. */
+  /**
+   * The most of one request body that is buffered for a retry, in case an HTTP/2 task refuses the stream. Flow control lets
+   * little more go out before a refusal arrives.
+   */
   copyBytes: 1024 * 1024,
   /** All copies together. Each may have `ownCopyBytes` besides, so that large uploads cannot take the space of small calls. */
   allCopiesBytes: 64 * 1024 * 1024,

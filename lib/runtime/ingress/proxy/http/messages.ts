@@ -48,7 +48,7 @@ const hopByHop = new Set([
 ])
 /** Set by the proxy alone. CGI-style servers read `_` as `-`. */
 const replaced = /^(?:host|expect|forwarded|x[-_]forwarded[-_].*|x[-_]real[-_]ip|x[-_]request[-_]id)$/
-/** A trusted proxy may add others, such as `X-ExchangeRoute-User`. */
+/** Like `replaced`, but lets a trusted proxy pass further headers, such as `X-Forwarded-User`. */
 const replacedBehindProxy = new RegExp(`(?!x-forwarded-(?!(?:for|proto|host|port)$)[-a-z]+$)${replaced.source}`)
 const idForm = /^[-\w.:;=+/@]{1,128}$/
 
@@ -124,7 +124,10 @@ function isNamed(input: string, name: string): boolean {
   return input.length === name.length && input.toLowerCase() === name
 }
 
-/** Names and values in turn, in their original case. Their order stays too, except as `withLengthLast` needs. */
+/**
+ * Removes the hop-by-hop headers, and those that match `except`, from a flat list of names and values. Case and order are kept,
+ * except as `withLengthLast` needs.
+ */
 export function endToEndHeaders(headers: readonly string[], except?: RegExp): string[] {
   let retained: string[] = []
   let connection = ''

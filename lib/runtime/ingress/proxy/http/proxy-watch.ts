@@ -1,10 +1,13 @@
-/** Tells the peer about load balancers that are not marked as trusted. */
+/**
+ * Detects a load balancer in front of this node that is not configured as a trusted proxy, and reports it to the peer. Behind
+ * one, a route's address lists and rate limit see the balancer's address instead of the client's.
+ */
 import type { IncomingHttpHeaders } from 'node:http'
 import type { RouteOptions } from '../../../../model/traffic/route-options.js'
 import { treatsProxyAsClient, type UntrustedProxy } from '../../../../model/traffic/untrusted-proxy.js'
 import type { RequestOrigin } from './messages.js'
 
-/** Behind a balancer, every request would be reported. */
+/** The minimum time between reports for a route. Behind a balancer, every request would otherwise be reported. */
 const pauseMs = 60_000
 
 export class ProxyWatch {

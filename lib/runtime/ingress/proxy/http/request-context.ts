@@ -1,4 +1,7 @@
-/** One request and its response, from the choice of its route to its last byte. The options of a route act on this object. */
+/**
+ * The state of one request in the HTTP proxy, from the choice of its route to the last byte of the response. A route's options
+ * are middleware that act on this object. `downstream` is the client's side.
+ */
 import { STATUS_CODES } from 'node:http'
 import type { Transform } from 'node:stream'
 import type { Balance } from '../../../../model/traffic/port.js'
@@ -49,7 +52,7 @@ export class RequestContext implements Outcome {
   readonly id: string
   readonly isGrpc: boolean
   readonly target: RequestTarget
-  /** The client as the proxy believes it: behind a trusted proxy, what that proxy reports. */
+  /** The client's address and scheme. Behind a trusted proxy, they are what that proxy reports. */
   readonly client: RequestOrigin
   /** The request's headers as the task will get them, names and values in turn. */
   headers: string[] = []
@@ -63,7 +66,7 @@ export class RequestContext implements Outcome {
   balance: Balance | undefined
   /** The time from the end of the request to the head of the response, after which the client gets 504. Default: no limit. */
   responseMs: number | undefined
-  /** Replaces the default limit on silence in both directions. 0 allows any silence. */
+  /** Overrides the default idle timeout, for both directions. 0 disables it. */
   silenceMs: number | undefined
   service: string | undefined
   task: string | undefined
@@ -76,11 +79,11 @@ export class RequestContext implements Outcome {
   grpcStatus: number | undefined
   /** The proxy has begun to look for a task. */
   isDialled = false
-  /** One version did not have the asset, so the request went to another. */
+  /** One version of the service returned 404 for an asset, so the request was retried on another. */
   isOnOtherVersion = false
   /** The last task that got the request has refused it unread. */
   isRefused = false
-  /** The request has opened a lasting stream, and was counted then. */
+  /** The request became a long-lived stream, and was counted when its response began. */
   isCounted = false
   hasResponse = false
   /** The task has failed after the head of its response. */
@@ -120,7 +123,7 @@ export class RequestContext implements Outcome {
     this.#hooks.push(hook)
   }
 
-  /** Responds in the proxy's own name. Does nothing if the request has a response, or the client has gone. */
+  /** Sends a response from the proxy itself. Does nothing if the request already has a response, or the client has gone. */
   respond(status: number, { cause, body = '', headers = [] }: LocalResponse): void {
     if (this.hasResponse || this.isClosed) return
     const isCall = this.isGrpc && status >= 300

@@ -1,4 +1,7 @@
-/** What each request leaves behind: a line in its service's access log, its counts, and a warning if the proxy has failed it. */
+/**
+ * Records each finished HTTP request in the proxy: a line for its service's access log, Prometheus metrics, and a warning if the
+ * proxy failed it. Log lines are sent in batches to the peer process, which stores them.
+ */
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import type { ProxyContext } from '../context.js'
 import { accessRecord, quoted } from './access-line.js'
@@ -9,7 +12,7 @@ export type AccessRecords = ReadonlyMap<string, string>
 
 interface Counts {
   readonly byStatus: Map<number, number>
-  /** For each bound, the requests above the bound before it. */
+  /** The latency histogram, with one non-cumulative count for each of `boundsSeconds`. */
   readonly buckets: number[]
   sumSeconds: number
 }
@@ -31,7 +34,7 @@ export class RequestTrace {
   #storing = Promise.resolve()
   #warned = { second: 0, count: 0 }
 
-  /** @param store Rejects while the peer is away. */
+  /** @param store Sends records to the peer. Rejects while the peer is down. */
   constructor(context: Pick<ProxyContext, 'catalog' | 'counters' | 'warn'>, store: (records: AccessRecords) => Promise<void>) {
     this.#context = context
     this.#store = store
@@ -45,7 +48,7 @@ export class RequestTrace {
     if (cause !== undefined && (status >= 500 || request.isBrokenOff)) this.#warn(service, request)
   }
 
-  /** Resolves when the peer has the records so far, or has turned out to be away. */
+  /** Resolves when the peer has the records so far, or has turned out to be down. In that case they stay buffered. */
   flush(): Promise<void> {
     this.#storing = this.#storing.then(async () => {
       const records = this.#waiting
@@ -61,7 +64,7 @@ export class RequestTrace {
     return this.#storing
   }
 
-  /** Tables by the service's name. A space and the status or the bound follow the name. */
+  /** The values of each metric, keyed by `SERVICE`, `SERVICE STATUS` or `SERVICE BOUND`. */
   metrics(): Readonly<Record<string, Readonly<Record<string, number>>>> {
     const [total, bucket, sum, count] = [[], [], [], []] as [Row[], Row[], Row[], Row[]]
     for (const [id, { byStatus, buckets, sumSeconds }] of this.#counts) {
@@ -95,7 +98,8 @@ export class RequestTrace {
       this.#counts.set(service, counts)
     }
     counts.byStatus.set(status, (counts.byStatus.get(status) ?? 0) + 1)
-    if (status === 101) return // the life of a WebSocket is no latency
+    // a WebSocket's lifetime is not a latency
+    if (status === 101) return
     const seconds = durationMs / 1_000
     const index = boundsSeconds.findIndex((bound) => seconds <= bound)
     counts.buckets[index] = (counts.buckets[index] as number) + 1

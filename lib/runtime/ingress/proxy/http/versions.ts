@@ -1,4 +1,7 @@
-/** While several versions of a service run, each task gets requests as its own version's routes state. Pure. */
+/**
+ * During a rollout, tasks of several versions of a service run at once. Each must get requests with the port, path and headers
+ * that its own version's routes specify. These functions look up those settings for the proxy. Pure.
+ */
 import type { CatalogService, CatalogVersion, UpstreamRoute } from '../../../../model/traffic/catalog.js'
 import { isBelow, RouteIndex } from '../../../../model/traffic/http-route.js'
 import type { ResolvedPort } from '../../../../model/traffic/port.js'

@@ -1,4 +1,7 @@
-/** Hands out the virtual addresses of one bridge. Pure. */
+/**
+ * Allocates the virtual addresses of one Docker bridge: the IPs to which the names of services and tasks resolve inside its
+ * containers. Pure.
+ */
 import { hashText, mixBits } from '../../../../base/hash.js'
 import { formatIPv4, type Subnet } from '../../../../model/traffic/subnet.js'
 

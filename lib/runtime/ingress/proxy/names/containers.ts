@@ -1,4 +1,7 @@
-/** The containers of this node, by task and by address. */
+/**
+ * The proxy's index of this node's containers, by task and by IP address. It identifies the container from which a DNS query or a
+ * connection comes.
+ */
 import { deferred } from '../../../../base/async/deferred.js'
 import type { NamedContainer, NetworkBridge } from '../../../drivers/container-names.js'
 
@@ -52,7 +55,10 @@ export class LocalContainers {
   }
 }
 
-/** The firewall keeps a container from the listeners of other bridges, but a reload of the host's rules suspends that. */
+/**
+ * Whether the container is attached to the bridge. The firewall normally keeps it from the listeners of other bridges, but not
+ * just after the host's rules were reloaded.
+ */
 export function isOn({ bridges }: LocalContainer, { device }: NetworkBridge): boolean {
   return bridges.some((bridge) => bridge.device === device)
 }

@@ -1,4 +1,8 @@
-/** Watches the containers that are reached without the proxy: on which ports they listen, and who is connected to them. */
+/**
+ * Supports direct connections: if a service's only task is a container on this node, iptables forwards other containers'
+ * connections straight to it, bypassing the proxy. This reads the container's /proc/PID/net to find the ports on which it
+ * listens, for those rules, and its open connections, for draining.
+ */
 import { readFile } from 'node:fs/promises'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { directSourceOf, type NetworkBridge } from '../../../drivers/container-names.js'
@@ -18,7 +22,10 @@ interface Watched {
   traffic?: { readonly counters: string; readonly sinceMs: number }
 }
 
-/** A check walks the kernel's table of all sockets, which takes milliseconds. So a container that does not listen is asked ever less. */
+/**
+ * Each check walks the kernel's table of all sockets, which takes milliseconds. So a container that does not listen yet is
+ * checked less and less often.
+ */
 const checkIntervalMs = { first: 100, until: 60_000, again: 1_000 }
 
 export class DirectPaths {
@@ -27,7 +34,7 @@ export class DirectPaths {
   readonly #changed: () => void
   readonly #watched = new Map<string, Watched>()
 
-  /** @param changed Asks for new rules. */
+  /** @param changed Requests an update of the iptables rules. */
   constructor(context: ProxyContext, containers: LocalContainers, changed: () => void) {
     this.#context = context
     this.#containers = containers
@@ -45,7 +52,7 @@ export class DirectPaths {
     return directPortsOf(service, task, listening).map((ports) => ({ ...ports, toAddress }))
   }
 
-  /** A connection to the service took the proxy. Its task may listen on a new port. */
+  /** Called when a connection to the service went through the proxy. Its task may listen on a new port, so it is checked again. */
   recordProxied(service: string): void {
     const watched = this.#watched.get(directTaskOf(this.#context, service) ?? '')
     if (watched === undefined || watched.isDue || performance.now() < watched.checkedMs + checkIntervalMs.again) return
@@ -53,7 +60,7 @@ export class DirectPaths {
     this.#changed()
   }
 
-  /** Whether a rule may lead to the task. */
+  /** Whether an iptables rule may forward to the task. */
   isWatched(task: string): boolean {
     return this.#watched.has(task)
   }
@@ -62,7 +69,7 @@ export class DirectPaths {
     this.#watched.delete(task)
   }
 
-  /** Call now and then, so that a drain knows for how long a container has been silent. */
+  /** Call this periodically, so that a drain knows how long a container has been idle. */
   async sample(): Promise<void> {
     for (const [id, { listeners }] of this.#watched) if (listeners.length > 0) await this.#silentMs(id)
   }
@@ -83,7 +90,8 @@ export class DirectPaths {
     if (!watched.isDue) return watched.listeners
     watched.isDue = false
     watched.checkedMs = nowMs
-    // The process may be hidden or a namesake, and a sandbox such as gVisor has sockets of its own. No drain could count those.
+    // Check that the process really has the container's address. It may be hidden, the pid may be another process's, or a sandbox
+    // such as gVisor may keep its own sockets. A drain could not count the connections then.
     if (!(await read(pid, 'fib_trie')).replace(/\s+/g, ' ').includes(` ${address} /32 host LOCAL`)) return []
     watched.listeners = (await socketsOf(pid)).filter(({ state, local }) => state === 'listening' && !local.startsWith('127.'))
     const ageMs = nowMs - watched.firstMs
@@ -96,7 +104,7 @@ export class DirectPaths {
     return watched.listeners
   }
 
-  /** The kernel counts segments for the whole container only. */
+  /** The time since the container's TCP counters last changed. The kernel has them only for the whole container. */
   async #silentMs(id: string): Promise<number> {
     const [watched, pid] = [this.#watched.get(id), this.#containers.all.get(id)?.running?.pid]
     if (watched === undefined || pid === undefined) return 0

@@ -1,4 +1,7 @@
-/** Which connections the kernel carries from one container to another, without the proxy. Pure. */
+/**
+ * Decides which connections between containers may bypass the proxy, and be forwarded directly by iptables. That is possible when
+ * a service has a single healthy task, on this node. Pure.
+ */
 
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { type Balancer, type Catalog, findPort, portByNumber } from '../../../discovery/index.js'
@@ -11,7 +14,7 @@ export interface DirectDeps {
   readonly dialer: { readonly holds: { has(service: string): boolean } }
 }
 
-/** Bounds the rules that one container can cause. Its other ports take the proxy. */
+/** Limits the iptables rules for one container. Connections to its other ports go through the proxy. */
 const portsMax = 32
 
 /** The id of the service's only task, if that is a container of this node and takes traffic. */

@@ -1,4 +1,7 @@
-/** Serves DNS over UDP and TCP, and forwards the names that are not the cluster's. */
+/**
+ * The DNS server that a node's proxy runs for its containers, over UDP and TCP. A `DnsZone` resolves the cluster's names, and
+ * other queries are forwarded to upstream servers.
+ */
 import { createSocket, type Socket as UdpSocket } from 'node:dgram'
 import { on, once } from 'node:events'
 import { connect, isIPv6, type Socket } from 'node:net'
@@ -29,7 +32,9 @@ export interface DnsZone {
 const waitingMax = 1_024
 /** For all servers together. glibc and musl give up on this server after 5 s, and the engine after 4 s. */
 const forwardMs = 4_900
-/** The next server is asked after this much silence. Sooner, a slow first server would often lose to the second. */
+/**
+ * The next server is also queried after this long without a reply. With less, a slow first server would often lose to the second.
+ */
 const nextServerMs = 1_300
 const idleMs = 10_000
 

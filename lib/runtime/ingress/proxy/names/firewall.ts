@@ -1,4 +1,7 @@
-/** Makes the kernel deliver a bridge's virtual addresses to the proxy, through the programs `ip` and `iptables`. */
+/**
+ * Runs `ip` and `iptables` so that the kernel delivers traffic for a Docker bridge's virtual addresses to the proxy. A virtual
+ * address is the IP to which a service's name resolves inside a container.
+ */
 import { readFile } from 'node:fs/promises'
 import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
@@ -9,13 +12,19 @@ import { type BridgeRules, devicesIn, installScript, removeScript } from './rule
 /** A user may choose a bridge's name, and the name becomes part of the rules. */
 export const deviceForm = /^\w[-\w.]{0,14}$/
 
-/** Makes the whole range local. The route vanishes with the bridge. */
+/**
+ * Adds a `local` route, so that the host accepts packets for all of the bridge's virtual addresses. The route vanishes with the
+ * bridge.
+ */
 export async function claimRange(bridge: NetworkBridge): Promise<void> {
   if (!deviceForm.test(bridge.device)) throw new Error('the name of a bridge may have only letters, digits, -, _ and .')
   await route('replace', bridge)
 }
 
-/** A bridge without ports carries no packets. It only holds the route of a range, and marks the range's chains as in use. */
+/**
+ * Creates an empty bridge, which carries no packets. It only holds the route for an address range, and marks that range's
+ * iptables chains as in use.
+ */
 export async function addDevice(device: string): Promise<void> {
   await runNetTool('ip', ['link', 'add', device, 'up', 'type', 'bridge'])
 }
@@ -24,7 +33,10 @@ export async function removeDevice(device: string): Promise<void> {
   await runNetTool('ip', ['link', 'delete', device])
 }
 
-/** Without br_netfilter a direct connection is routed, which the engine normally switches on. */
+/**
+ * Whether IP forwarding is on for the bridge, as Docker normally sets it. Without br_netfilter, connections that bypass the proxy
+ * need it.
+ */
 export async function isForwarding({ device }: NetworkBridge): Promise<boolean> {
   return (await readFile(`/proc/sys/net/ipv4/conf/${device}/forwarding`, 'latin1').catch(() => '')).startsWith('1')
 }

@@ -1,6 +1,7 @@
 /**
- * Writes and reads the iptables rules that confine the bridges of namespaces. They lie in the table `mangle`, which a packet passes
- * before the engine's rules can accept or translate it. Pure.
+ * Generates and parses the iptables rules for namespace isolation. They keep a tenant's containers from other bridges, from the
+ * nodes' non-public ports and optionally from cloud metadata services. The rules are in the `mangle` table, which a packet passes
+ * before Docker's rules can accept or translate it. `saved` is always the output of iptables-save. Pure.
  */
 
 import { isRoutedBridge, tunnelPrefix } from '../../../../model/routed/network.js'
@@ -16,13 +17,16 @@ export interface IsolatedBridge {
 
 export interface IsolationPlan {
   readonly isolated: readonly IsolatedBridge[]
-  /** The devices of the bridges of `default`. */
+  /** The bridge devices of the `default` namespace, which is not isolated. */
   readonly others: readonly string[]
   /** The IPv4 addresses of the other nodes. */
   readonly nodes: readonly string[]
   /** The ports of a node that a namespace's containers may use. */
   readonly open: readonly { readonly protocol: Protocol; readonly port: number }[]
-  /** The subnet of the node's addresses for tasks. The proxy decides which container reaches which of them. */
+  /**
+   * The subnet in which this node gives virtual addresses to individual tasks. The proxy decides which container may reach which
+   * of them.
+   */
   readonly taskRange?: string | undefined
 }
 
@@ -83,7 +87,10 @@ function rulesOf(node: string, { isolated, others, nodes, open, taskRange }: Iso
   ]
 }
 
-/** In the spelling of iptables-save. Several clouds serve DNS and the time at the same addresses. */
+/**
+ * Written exactly as iptables-save prints it, so that it can be found again. DNS and UDP stay open, because several clouds serve
+ * DNS and the time at the same addresses.
+ */
 function metadataRule(node: string, device: string, range: string): string {
   return `-A ${chainOf(node, 'PREROUTING')} -d ${range} -i ${device} -p tcp -m tcp ! --dport 53 -j DROP`
 }

@@ -1,4 +1,8 @@
-/** Keeps the containers of namespaces away from other bridges, and from those ports of all nodes that are not public. */
+/**
+ * Keeps the iptables rules for namespace isolation up to date, in each node's proxy. They keep a tenant's containers from other
+ * bridges, and from the non-public ports of all nodes. `isWalled` marks the bridges of tenants: the namespaces other than
+ * `default`.
+ */
 import { writeFile } from 'node:fs/promises'
 import { isIPv4 } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
@@ -19,13 +23,16 @@ export interface IsolationDeps {
   peers(): readonly HostPort[]
 }
 
-/** A node may be its containers' DNS server, and a web server of its own may stand before the routes. */
+/**
+ * Ports that are always open. A node may be its containers' DNS server, and may run its own web server in front of skein's
+ * routes.
+ */
 const usualPorts = [{ protocol: 'udp', port: 53 }, ...[53, 80, 443].map((port) => ({ protocol: 'tcp', port }) as const)] as const
 
 /** Calls must not overlap. */
 export class NetworkIsolation {
   readonly #deps: IsolationDeps
-  /** The bridges of an earlier proxy that the peer has not named again. Their containers may still run. */
+  /** The bridges that an earlier proxy isolated, and that the peer has not reported since. Their containers may still run. */
   #inherited: readonly IsolatedBridge[] | undefined
   /** The bridges as they were last confined. Unlike `#installed`, they outlast a reload of the firewall. */
   #last: readonly IsolatedBridge[] | undefined

@@ -1,4 +1,7 @@
-/** Finds out where a redirected client wanted to go. Node cannot read SO_ORIGINAL_DST, so this reads Linux's tables in /proc. */
+/**
+ * Finds the original destination of a connection that iptables has redirected to the proxy. Node cannot read SO_ORIGINAL_DST, so
+ * this reads Linux's tables in /proc.
+ */
 import { readFile } from 'node:fs/promises'
 import { endianness } from 'node:os'
 import type { VirtualPort } from './rules.js'

@@ -1,6 +1,7 @@
 /**
- * Keeps a listener and a firewall rule for each wanted port of a bridge. Listening on `VIRTUAL:80` itself would fail whenever the
- * host listens on port 80 of all addresses, as it does for a published port.
+ * Receives the traffic for one bridge's virtual addresses, the IPs to which service names resolve. For each wanted address and
+ * port, it keeps a listener on another port, and an iptables DNAT rule that redirects to it. Listening on `VIRTUAL:80` itself
+ * would fail whenever the host listens on port 80 of all addresses, as it does for a published port.
  */
 import type { Socket as UdpSocket } from 'node:dgram'
 import type { AddressInfo, Server } from 'node:net'
@@ -36,7 +37,10 @@ export class PortRedirects {
     return this.#installed !== undefined
   }
 
-  /** Runs no program if nothing has changed. Calls must not overlap. */
+  /**
+   * Opens the listeners for `matches`, installs the bridge's rules, and closes all other listeners. Skips iptables if nothing has
+   * changed. Calls must not overlap.
+   */
   async set(
     matches: readonly PortMatch[],
     owners: BridgeRules['owners'],
@@ -69,7 +73,10 @@ export class PortRedirects {
     for (const [key, { listener }] of this.#open) if (!retained.has(key) && this.#open.delete(key)) listener.close()
   }
 
-  /** A port follows from its match, because the kernel keeps sending a UDP flow to the same port after the proxy has restarted. */
+  /**
+   * The listener's port is derived from a hash of the match, because the kernel keeps sending a UDP flow to the same port after
+   * the proxy has restarted.
+   */
   async #listen(match: PortMatch): Promise<void> {
     const start = mixBits(hashText(keyOf(match)))
     for (let step = 0; ; step++) {

@@ -1,4 +1,10 @@
-/** Decides what a host name means to a container. Pure. */
+/**
+ * Resolves a container's DNS query within its networks: container names, service names, `tasks.SERVICE`, per-slot host names and
+ * reverse lookups. Pure.
+ *
+ * A service normally resolves to a virtual address, which this node's proxy forwards to a task. On a routed network, containers
+ * have addresses that work across nodes, so those can be returned directly.
+ */
 
 import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { CatalogService, CatalogTask } from '../../../../model/traffic/catalog.js'
@@ -25,12 +31,12 @@ export interface DnsClient {
   readonly networks: readonly NetworkView[]
 }
 
-/** A service keeps its address, so its time only bounds how long a moved alias lingers. Tasks come and go. */
+/** A service keeps its address, so its TTL only bounds how long a moved alias lingers. Tasks come and go. */
 const ttlSeconds = { service: 5, task: 1 }
 const tasksPrefix = 'tasks.'
 const reverseSuffix = '.in-addr.arpa'
 
-/** Undefined if nothing on the asker's networks has the name. */
+/** Undefined if nothing on the client's networks has the name. */
 export function resolveDnsName(name: string, client: DnsClient, catalog: Catalog): DnsRecords | undefined {
   return (
     resolveContainerName(name, client, catalog) ??
@@ -50,7 +56,7 @@ function resolveContainerName(name: string, client: DnsClient, catalog: Catalog)
   const candidates = ofOwnStack.length > 0 ? ofOwnStack : found
   const { network } = candidates[0] as (typeof found)[number]
   const tasks = candidates.filter((each) => each.network === network).map(({ task }) => task)
-  // The name may belong to a service of the asker's stack that has no task now, or to one that needs the proxy.
+  // The name may belong to a service of the client's stack that has no task now, or to one that needs the proxy.
   const services = (servicesNamed(name, client, catalog) ?? slotNamed(name, client, catalog))?.services ?? []
   const isOfService = services.some(({ id, isAlwaysProxied }) => isAlwaysProxied || tasks.every(({ service }) => service !== id))
   if (isOfService || network.routed?.isServiceName(name)) return undefined
@@ -62,7 +68,8 @@ function resolveServiceName(name: string, client: DnsClient, catalog: Catalog): 
   const meant = servicesNamed(name, client, catalog)
   if (meant === undefined) return undefined
   const { network, services } = meant
-  // The host name of a routed container that has no task must not lead to a virtual address, which a member would remember.
+  // The host name of a routed container that currently has no task must not resolve to a virtual address, which clustered
+  // software would remember.
   const listsTasks = (service: CatalogService): boolean =>
     isDirect(service, network) && (service.isDnsrr === true || network.routed?.isServiceName(name) === false)
   const addresses = services.flatMap(
@@ -120,7 +127,7 @@ function foremost(tasks: readonly CatalogTask[]): readonly CatalogTask[] {
   return groups.find(({ length }) => length > 0) ?? tasks
 }
 
-/** A routed container needs neither its peer nor a proxy. */
+/** A routed container also counts as ready while its peer is down (`isAway`), because it needs neither that peer nor a proxy. */
 function isReady({ state, isAway, routed }: CatalogTask): boolean {
   return state === 'ready' || (isAway === true && routed !== undefined)
 }
@@ -134,7 +141,7 @@ function isDirect({ isAlwaysProxied }: CatalogService, { routed }: NetworkView):
   return routed !== undefined && !isAlwaysProxied
 }
 
-/** Two stacks on a shared network may both have a `db`. The asker's own stack wins, and otherwise its first network. */
+/** Two stacks on a shared network may both have a `db`. The client's own stack wins, and otherwise its first network. */
 function servicesNamed(name: string, { task, networks }: DnsClient, catalog: Catalog) {
   const stack = task && catalog.service(task.service)?.stack
   let first: { readonly network: NetworkView; readonly services: readonly CatalogService[] } | undefined
@@ -153,7 +160,10 @@ function preferServing(services: readonly CatalogService[], catalog: Catalog): r
   return serving.length > 0 ? serving : services
 }
 
-/** A server may bind to its own name, or probe itself by it. That works while its task starts, and always for a single replica. */
+/**
+ * The client's own address, if it looks up its own service while it is starting or is the only replica. A server may bind to its
+ * own name, or use it for a health check.
+ */
 function ownAddress(service: CatalogService, { task }: DnsClient, network: NetworkView, catalog: Catalog): string | undefined {
   if (task?.service !== service.id) return undefined
   const slot = parseTaskId(task.id)?.slot
@@ -168,7 +178,10 @@ function taskAddresses(service: CatalogService, client: DnsClient, network: Netw
   return tasks.flatMap((task) => addressOf(task, network, catalog) ?? [])
 }
 
-/** Members of a cluster must meet before they are healthy. Other services see starting tasks only while none is ready. */
+/**
+ * A service's own tasks also see the starting ones, because the members of a clustered app must find each other before they are
+ * healthy. Other services see starting tasks only while none is ready.
+ */
 function routedMembers({ id }: CatalogService, client: DnsClient, catalog: Catalog): readonly CatalogTask[] {
   const tasks = catalog.tasksOf(id)
   const [ready, starting] = [tasks.filter(isReady), tasks.filter((task) => task.routed && isStarting(task))]

@@ -1,4 +1,7 @@
-/** The names and addresses of single containers on one routed network. Pure. */
+/**
+ * The DNS names and addresses of the individual containers on one routed network, where each container has an address that works
+ * across nodes. Pure.
+ */
 
 import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { CatalogService, CatalogTask } from '../../../../model/traffic/catalog.js'
@@ -6,7 +9,7 @@ import type { Subnet } from '../../../../model/traffic/subnet.js'
 import { type Catalog, namesOn } from '../../../discovery/index.js'
 import type { NetworkBridge } from '../../../drivers/container-names.js'
 
-/** An index of one state of the catalog. */
+/** An index of the catalog (the leader's list of services and tasks) at one moment. Build a new one after each change. */
 export class RoutedNames {
   readonly subnet: Subnet
   readonly #network: string

@@ -1,4 +1,8 @@
-/** Writes and reads the iptables rules of a bridge, in the format of iptables-save. Pure. */
+/**
+ * Generates and parses the iptables rules for one bridge's virtual addresses, the IPs to which service names resolve. They
+ * redirect each connection to a listener of the proxy or, for a "direct" port, straight to a local container. `saved` is always
+ * the output of iptables-save. Pure.
+ */
 
 import type { Protocol } from '../../../../model/traffic/port.js'
 import { formatSubnet } from '../../../../model/traffic/subnet.js'
@@ -23,7 +27,10 @@ export interface DirectPort {
 }
 
 export interface BridgeRules {
-  /** The owners of virtual addresses, by address. They are kept as comments, so that they outlast the peer as containers do. */
+  /**
+   * The service name or task id that owns each virtual address. They are stored as rule comments, so that they outlast the peer
+   * as containers do.
+   */
   readonly owners: ReadonlyMap<string, string>
   /** `toPort` is a listener of the proxy, on the address of the DNS server. */
   readonly redirects: readonly { readonly match: PortMatch; readonly toPort: number }[]

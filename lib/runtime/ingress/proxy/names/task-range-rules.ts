@@ -1,4 +1,8 @@
-/** Which range a node uses for the addresses of tasks, which tasks get one, and which clients may use them. Pure. */
+/**
+ * The rules for the task range: a subnet in which a node gives virtual addresses to individual tasks, for programs such as
+ * Prometheus that connect to each task. They choose the subnet, share it between namespaces, and decide which clients may use it.
+ * Pure.
+ */
 import { hashText, mixBits } from '../../../../base/hash.js'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { parseSubnet, subnetsOverlap } from '../../../../model/traffic/subnet.js'

@@ -1,6 +1,7 @@
 /**
- * Gives tasks of any node an address on this node, for programs that dial tasks themselves. The range belongs to no network, so
- * it needs no container here, and takes no address from a service's name. It exists only while a task has an address.
+ * The task range: virtual addresses on this node that the proxy forwards to individual tasks of any node, for programs such as
+ * Prometheus that connect to each task. The range belongs to no Docker network, so it needs no container here, and uses up no
+ * service's addresses. It exists only while a task has an address.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
@@ -25,7 +26,10 @@ export interface RangeDeps {
   changed(): void
 }
 
-/** The leader may know a task before this node's catalog has it. A longer wait delays each response of a node without a session. */
+/**
+ * How long to wait for a task that the leader knows, but has not yet sent to this node's catalog. A longer wait delays each
+ * response of a node that has lost its session with the leader.
+ */
 const catalogMs = { step: 20, most: 1_000 }
 
 /** Calls of `assign`, `sync` and `close` must not overlap. */
@@ -85,7 +89,8 @@ export class TaskRange {
       problem ??= rejection
       return rejection === undefined ? (ports.book.addressOf(task) ?? '') : ''
     })
-    // One rule redirects the whole range. The owners are recorded only for the next proxy, so no client waits for that.
+    // One iptables rule already redirects the whole range. The addresses' owners are written into the rules only for the next
+    // proxy, so that can happen later.
     this.#deps.changed()
     return { addresses, problem }
   }

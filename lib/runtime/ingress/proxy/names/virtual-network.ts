@@ -1,4 +1,8 @@
-/** Serves one bridge: its DNS server, and every port of its virtual addresses. */
+/**
+ * Service discovery on one Docker bridge, in the node's proxy. It assigns the virtual addresses to which service names resolve,
+ * and maintains the listeners and iptables rules for them and for the DNS server. Traffic goes through the proxy, except to
+ * "direct" ports, which the kernel forwards to a service's only container.
+ */
 import { messageOf } from '../../../../base/errors.js'
 import { isRoutedBridge } from '../../../../model/routed/network.js'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
@@ -40,7 +44,7 @@ export class VirtualNetwork implements NetworkView {
   #routed: RoutedNames | undefined
   /** The kernel has refused the rules for direct connections. */
   #isProxyOnly = false
-  /** An earlier proxy served this bridge, and the catalog has not arrived since. */
+  /** An earlier proxy served this bridge, and the leader's list of services has not arrived since. */
   #isTakingOver: boolean
 
   /** @param saved The output of iptables-save, which may hold the addresses that an earlier proxy handed out. */
@@ -74,7 +78,8 @@ export class VirtualNetwork implements NetworkView {
     this.#services = new Map([...this.names.values()].flat().map((service) => [service.name, service]))
     if (!this.#isTakingOver || this.#services.size === 0) return
     this.#isTakingOver = false
-    // The earlier proxy may have ended between a DNS answer and its record in the rules. The hash yields that address again.
+    // The earlier proxy may have exited after it returned an address by DNS, but before it recorded that in the rules. Addresses
+    // are derived from a hash of the name, so assigning them now restores it.
     this.#book.reserve(this.#services.keys())
   }
 
@@ -117,7 +122,10 @@ export class VirtualNetwork implements NetworkView {
     }
   }
 
-  /** These addresses are assigned before any container asks, so that the first connection is direct too. */
+  /**
+   * The ports that bypass the proxy. Their virtual addresses are assigned before any DNS query, so that the first connection is
+   * direct too.
+   */
   async #direct(): Promise<BridgeRules['direct']> {
     const { bridge } = this
     if (this.#isProxyOnly || bridge.separatesContainers) return undefined
@@ -132,7 +140,10 @@ export class VirtualNetwork implements NetworkView {
     return { ports, clients: bridge.isShared ? tasks.flatMap((task) => this.containerAddressOf(task) ?? []) : undefined }
   }
 
-  /** These get their rules in advance, because not every kernel tells where a datagram was going. */
+  /**
+   * The services' declared UDP ports. They get their rules in advance, because not every kernel reveals a datagram's original
+   * destination.
+   */
   #declaredUdp(): readonly VirtualPort[] {
     const declared = [...this.#services.values()].flatMap(({ name, ports }) =>
       ports.flatMap(({ protocol, published, target: port = published }) => {

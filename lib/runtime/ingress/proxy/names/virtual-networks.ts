@@ -1,4 +1,8 @@
-/** Names for containers: keeps a virtual network on each bridge that a container of this node uses, and the range for tasks. */
+/**
+ * The part of the proxy that lets containers reach services by name. It keeps a `VirtualNetwork` (DNS, virtual addresses and
+ * iptables rules) for each bridge that this node's containers use. It also maintains the address range for individual tasks and
+ * the rules for namespace isolation, and restores all rules after a firewall reload.
+ */
 
 import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { messageOf } from '../../../../base/errors.js'
@@ -34,9 +38,9 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   readonly #serially = limitConcurrency(1)
   readonly #repairs = setInterval(() => this.#inBackground(() => this.#repair()), repairMs).unref()
   #due: NodeJS.Timeout | undefined
-  /** The rules belong to the next proxy. */
+  /** While set, this proxy changes no iptables rules, because it is exiting or handing over to its successor. */
   #isFrozen = false
-  /** No successor has taken the rules over. */
+  /** The proxy is exiting, and no successor has taken over the rules. */
   #endsLast = false
 
   constructor(node: string, context: ProxyContext, isolation: NetworkIsolation) {
@@ -117,7 +121,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     })
   }
 
-  /** A successor that has failed may have written its own rules. */
+  /** Resumes after `freeze`, and has all rules written again, because a failed successor may have written its own. */
   thaw(): void {
     if (this.#isFrozen) for (const { redirects } of this.#networks.values()) redirects.forget()
     if (this.#isFrozen) this.#range.check()
@@ -134,7 +138,10 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     this.#range.stopListening()
   }
 
-  /** Call after `finish`. Containers may outlast the proxy, so their bridges keep their rules. The range for tasks goes. */
+  /**
+   * Call after `finish`. Containers may outlast the proxy, so their bridges keep their rules. The address range for tasks is
+   * removed, unless a successor has it.
+   */
   end(): Promise<void> {
     return this.#inBackground(async () => {
       if (this.#endsLast) await this.#range.close()
@@ -145,7 +152,10 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     return this.#networks.size > 0 || this.#range.isInUse
   }
 
-  /** While the rules are missing, `api:80` arrives at the published port 80, which may belong to another service. */
+  /**
+   * Whether a client connected to a virtual address. While the rules are missing, `api:80` arrives at the published port 80,
+   * which may belong to another service.
+   */
   #isVirtual(localAddress = ''): boolean {
     const address = localAddress.replace(/^::ffff:/, '')
     return [this.#range, ...this.#networks.values()].some((network) => network.hasAddress(address))
@@ -204,7 +214,10 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     return network
   }
 
-  /** A client that skein did not start sees only the network on which it asks, and nothing on a shared bridge. */
+  /**
+   * A container that skein did not start sees only the names of the network on which it queries, and none on Docker's shared
+   * default bridge.
+   */
   #resolve(name: string, client: string, requested: NetworkBridge): DnsResolution {
     if (name === probeName) return { addresses: [dnsAddressOf(requested)], ttlSeconds: 0 }
     const task = this.#containers.at(client)

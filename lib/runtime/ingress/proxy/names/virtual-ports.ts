@@ -1,4 +1,8 @@
-/** Passes connections to every port of a range of virtual addresses on to the services or tasks that own the addresses. */
+/**
+ * Forwards traffic for any port of a range of virtual addresses to the service or task that owns the address. iptables redirects
+ * it to the proxy. A port's first connection arrives at a catch-all listener, which must look up the original destination. The
+ * port then gets a rule and a listener of its own.
+ */
 import type { AddressInfo, Socket } from 'node:net'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { portByNumber } from '../../../discovery/index.js'
@@ -19,7 +23,7 @@ export interface PortsDeps {
   readonly context: ProxyContext
   readonly containers: LocalContainers
   readonly dns?: DnsServer
-  /** Asks for new rules. */
+  /** Requests an update of the iptables rules. */
   changed(): void
   /** Undefined once the owner has ended or left the range. */
   serviceOf(owner: string): CatalogService | undefined
@@ -29,7 +33,10 @@ export interface PortsDeps {
   targetOf?(service: CatalogService, dialled: VirtualPort): number | undefined
   /** Reports a TCP connection that passes the proxy. */
   proxied?(service: string): void
-  /** At `rulesMax` the ports keep their rules. A client that visits all addresses in turn would otherwise evict a rule each time. */
+  /**
+   * At `rulesMax`, keep the existing rules instead of evicting the least recently used. A client that visits all addresses in
+   * turn would otherwise evict a rule each time.
+   */
   readonly keepsRules?: boolean
 }
 

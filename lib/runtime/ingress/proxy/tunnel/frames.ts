@@ -1,4 +1,7 @@
-/** The frames of a tunnel: one byte of type, four of stream id, four of length, then the payload. */
+/**
+ * The wire format of a tunnel, which multiplexes many connections (streams) over one socket between two nodes' proxies. A frame
+ * has one byte of type, four of stream id, four of length, then the payload.
+ */
 
 export const frameTypes = {
   /** Asks for a connection to a task. The payload is JSON. */

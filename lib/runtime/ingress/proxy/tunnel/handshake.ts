@@ -1,6 +1,7 @@
 /**
- * Sets up a tunnel on the port of the peers' links. The dialler has fetched a ticket over an authenticated link and sends its id.
- * The listening peer hands the socket to its proxy, which responds with one byte. TLS 1.3 with the ticket's key follows.
+ * The handshake of a tunnel, the connection between two nodes' proxies. The dialling proxy has a one-time ticket, fetched over
+ * the peers' authenticated link. It connects to the other peer's port and sends the ticket's id. That peer hands the socket to
+ * its proxy, which responds with one byte. If the ticket has a key, TLS 1.3 follows with it as the pre-shared key.
  */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'

@@ -6,8 +6,9 @@ import { initialWindowBytes, type ReceiveWindow } from './window.js'
 type Done = (error?: Error | null) => void
 
 /**
- * One connection within a tunnel. Each has its own window, so a slow reader holds up no other stream.
- * For UDP each chunk is one datagram. Emits `connect` when the task has taken the connection.
+ * One connection within a tunnel, the multiplexed socket between two nodes' proxies. Each has its own credit-based flow-control
+ * window, so a slow reader holds up no other stream. For UDP each chunk is one datagram. Emits `connect` when the task has
+ * accepted the connection.
  */
 export class TunnelStream extends Duplex {
   readonly #send: (type: number, payload?: Buffer) => void

@@ -1,3 +1,7 @@
+/**
+ * A tunnel multiplexes connections between the proxies of two nodes, so that a client accepted on one node can reach a task on
+ * the other. It also carries pings, and notices that a task is draining or unhealthy.
+ */
 import { once } from 'node:events'
 import type { Duplex } from 'node:stream'
 import { boolean, natural, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
@@ -14,7 +18,10 @@ export interface OpenRequest {
   readonly carries?: TrafficKind | undefined
   /** The opening node has no better task, and takes this one even if it is unhealthy. */
   readonly isLastResort: boolean
-  /** See `Destination.isSibling`. Nodes of releases before 0.9.0 ignore it. */
+  /**
+   * The client is a task of the same service, so it may connect to a task that is still starting. Nodes of releases before 0.9.0
+   * ignore it.
+   */
   readonly isSibling?: boolean | undefined
 }
 
@@ -51,7 +58,10 @@ export class Tunnel {
   /** The dialler uses odd ids and the listener even ids. */
   #nextId: number
   #quietTicks = 0
-  /** Ticks since the oldest unanswered ping. Ticks are counted, not time, so that a stall of this process accuses nobody. */
+  /**
+   * Ticks since the oldest unanswered ping. Ticks are counted rather than time, so that a stall of this process is not blamed on
+   * the other node.
+   */
   unansweredTicks = 0
 
   constructor(socket: Duplex, side: 'dialler' | 'listener', user: TunnelUser) {

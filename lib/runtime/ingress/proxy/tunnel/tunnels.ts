@@ -1,3 +1,7 @@
+/**
+ * Manages a proxy's tunnels: the multiplexed connections to other nodes' proxies, over which it reaches their tasks. When a new
+ * proxy replaces an old one, it gets detours: local sockets through which it uses the old proxy's tunnels until it has its own.
+ */
 import type { Socket } from 'node:net'
 import type { TunnelTicket } from '../../tickets.js'
 import { ignoreError, spliceOnConnect } from '../splice.js'
@@ -29,7 +33,7 @@ export class TunnelPool {
   /** Two nodes that dial each other at the same moment have two tunnels. The newest is last. */
   readonly #open = new Map<string, readonly Tunnel[]>()
   readonly #dials = new Map<string, Promise<Tunnel>>()
-  /** By node, the way over the tunnel of this proxy's predecessor. It serves until this proxy has a tunnel of its own. */
+  /** By node, the detour through this proxy's predecessor. It is used until this proxy has a tunnel of its own. */
   readonly #detours = new Map<string, Tunnel>()
   /** The other ends of the successor's detours. */
   readonly #offered = new Map<string, Tunnel>()
@@ -113,7 +117,10 @@ export class TunnelPool {
     await Promise.all([...this.#open.values()].flat().map((tunnel) => tunnel.end()))
   }
 
-  /** Keeps tunnels to these addresses, by node. A node that cannot be dialled offers its tasks this way. */
+  /**
+   * Sets the nodes, with their addresses, to which tunnels are kept open. A node that accepts no connections makes its tasks
+   * reachable this way.
+   */
   keep(addresses: ReadonlyMap<string, string>): void {
     this.#retained = addresses
     // After a failure the next tick tries again.

@@ -1,6 +1,7 @@
 /**
- * Flow control for the streams of a tunnel. Only the receiver knows a window's size: it grows the window by granting more credit
- * than it has consumed, and shrinks it by granting less. So any release can be the sender. Pure.
+ * Credit-based flow control for the streams of a tunnel, the multiplexed connection between two nodes' proxies. Only the receiver
+ * knows a window's size: it grows the window by granting more credit than it has consumed, and shrinks it by granting less. So
+ * this works with a sender of any skein release. Pure.
  */
 
 /** The credit with which every stream starts. All releases must agree on it. */

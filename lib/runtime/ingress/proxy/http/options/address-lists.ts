@@ -1,4 +1,7 @@
-/** Refuses clients by their address. Behind a trusted proxy, that is the address which the proxy reports. */
+/**
+ * The `allow` and `deny` options of an HTTP route, which reject clients by IP address. Behind a trusted proxy, the address is the
+ * one which that proxy reports.
+ */
 import { isIP } from 'node:net'
 import { addressMatcher } from '../../../../../model/traffic/address-ranges.js'
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'

@@ -1,4 +1,7 @@
-/** Demands a user name and a password (RFC 7617). */
+/**
+ * The `basicAuth` option of an HTTP route (RFC 7617). The proxy checks each request's credentials against an htpasswd list from a
+ * secret.
+ */
 import { createHmac, randomBytes } from 'node:crypto'
 import { messageOf } from '../../../../../base/errors.js'
 import type { CatalogService } from '../../../../../model/traffic/catalog.js'
@@ -12,7 +15,7 @@ import { passwordChecks } from './password-checks.js'
 const credentialsForm = /^basic +([+/a-z\d]{1,1024}={0,2})$/i
 /** Accepted credentials that a route remembers, so that only a client's first request pays for a slow hash. */
 const rememberedMax = 1_024
-/** Many routes may name one long list. */
+/** Caches the parsed user lists, because many routes may use the same long one. */
 const read = new WeakMap<object, Pick<HtpasswdUsers, 'hashes'>>()
 
 export function basicAuth({ basicAuth: options }: RouteOptions, service: CatalogService): RouteStep | undefined {

@@ -1,4 +1,7 @@
-/** Answers preflight requests, and marks the responses that pages of other origins may read (Fetch standard, §3.3). */
+/**
+ * The `cors` option of an HTTP route. The proxy responds to preflight requests itself, and adds the CORS headers to responses
+ * (Fetch standard, §3.3).
+ */
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
 import { type RouteStep, setHeader } from '../request-context.js'
 import { addVary } from './headers.js'

@@ -1,4 +1,7 @@
-/** Asks an authentication service about each request. Any response other than 2xx goes to the client instead. */
+/**
+ * The `forwardAuth` option of an HTTP route. The proxy first sends each request's headers to an authentication service, inside
+ * the cluster or outside it. A 2xx response lets the request through, and any other response goes to the client instead.
+ */
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders, type RequestOptions } from 'node:http'
@@ -27,9 +30,12 @@ interface AuthResponse {
 const responseTimeoutMs = 10_000
 /** Enough for a login page. The body is held in memory. */
 const bodyBytesMax = 1024 * 1024
-/** Marks the proxy's own question, which would otherwise circle if its URL leads to the guarded route. */
+/** Marks the proxy's own authentication request, which would otherwise loop if its URL leads to a route with forward auth. */
 const marker = 'x-skein-forward-auth'
-/** Authentication services prefer these to the proxy's headers, so a client could pass for another request. */
+/**
+ * These headers are removed, because authentication services prefer them to the proxy's. A client could use them to have another
+ * URL authorised.
+ */
 const misleading = /^x[-_](?:original|rewrite)[-_]/i
 const ofProxy = /^(?:x-forwarded-(?:for|proto|host|port|prefix)|x-real-ip|x-request-id|forwarded)$/i
 
@@ -70,7 +76,10 @@ export function forwardAuth({ forwardAuth: settings }: RouteOptions, service: Ca
   }
 }
 
-/** A client must not name its own user to the authentication service. It may send credentials that the response replaces. */
+/**
+ * The client's values to keep for a header that the authentication service sets. Only credentials are kept, so that a client
+ * cannot supply its own identity.
+ */
 function ownValues({ headers }: RequestContext, name: string): readonly string[] {
   return /^(?:authorization|cookie)$/i.test(name) ? valuesOf(headers, name.toLowerCase()) : []
 }
@@ -119,7 +128,10 @@ async function queryService(
   }
 }
 
-/** Looks only in the asker's namespace: in its stack, then by full name, then on its networks. */
+/**
+ * Finds the authentication service by name, only in the requester's namespace: in its stack, then by full name, then on its
+ * networks.
+ */
 export function findService(catalog: Catalog, requester: CatalogService, name: string): CatalogService {
   const { stack, namespace, networks } = requester
   const named = (stack === undefined ? undefined : catalog.named(`${stack}_${name}`, namespace)) ?? catalog.named(name, namespace)

@@ -1,4 +1,7 @@
-/** Sets and removes headers of the request and of the response. */
+/**
+ * The `requestHeaders` and `responseHeaders` options of an HTTP route, in which an empty value removes the header. Headers are
+ * flat lists of alternating names and values.
+ */
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
 import { type RouteStep, setHeader } from '../request-context.js'
 
@@ -8,7 +11,7 @@ export function setRequestHeaders(
   options: RouteOptions['requestHeaders'],
   { basicAuth, forwardAuth }: RouteOptions,
 ): void {
-  // A guard has replaced these headers already, with the user that it found.
+  // Authentication has already set these headers for the user that it identified, so they are not overwritten.
   const ofGuards = [basicAuth?.userHeader ?? [], forwardAuth?.responseHeaders ?? []].flat().map(plainName)
   for (const [name, value] of Object.entries(options ?? {}))
     if (!ofGuards.includes(plainName(name))) replaceHeader(headers, name, value === '' ? [] : [value])

@@ -1,6 +1,7 @@
 /**
- * Guards a path against its other spellings. With `/admin` guarded and `/` open, the route `/` takes `/ADMIN`, `//admin` and
- * `/admin;x`, and many servers read them as `/admin`. So an open route runs the guards of its service's routes for such paths.
+ * Prevents clients from bypassing a route's access rules (its guards) by spelling the path differently. If `/admin` is protected
+ * and `/` is open, then `/ADMIN`, `//admin` and `/admin;x` match the route `/`, yet many servers read them as `/admin`. So a
+ * route also runs the access rules of its service's other routes for such paths.
  */
 import { hostPatterns, type ResolvedRoute, RouteIndex, sharesHost } from '../../../../../model/traffic/http-route.js'
 import { guardsOf } from '../../../../../model/traffic/route-guards.js'
@@ -52,7 +53,10 @@ export function accessRulesFor(
   return routes.filter((route) => isGuarded(route) && (route === own || applies(route))).flatMap(guardsOf)
 }
 
-/** An open route below a guarded route is open on purpose. */
+/**
+ * Whether the normalised path may refer to the protected `route`. Only a prefix longer than the matched route's counts, because
+ * an open route below a protected one is open on purpose.
+ */
 function mayMean(path: string | undefined, ownPrefix: string, prefix: string, route: ResolvedRoute): boolean {
   return path === undefined || (prefix.length > ownPrefix.length && begins(path, prefix, route))
 }

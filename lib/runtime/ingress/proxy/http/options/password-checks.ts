@@ -1,9 +1,15 @@
-/** Checks passwords against slow hashes on a thread of its own, which starts with the first check and ends when it is idle. */
+/**
+ * Checks basic auth passwords against slow htpasswd hashes on a worker thread, so that they do not block the proxy. The thread
+ * starts with the first check, and ends when it is idle.
+ */
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 
 export interface PasswordCheck {
-  /** Owners take turns, so that guesses at one route do not hold up the logins of another. */
+  /**
+   * The route's namespace, or else its service. Owners take turns, so that password guessing at one does not hold up the logins
+   * of another.
+   */
   readonly owner: string
   readonly client: string
   readonly password: Uint8Array
@@ -41,7 +47,7 @@ class PasswordChecks {
   #isBusy = false
   #isPersistent = false
 
-  /** Starts the thread for good. A proxy that outlives its peer may later find the packages replaced. */
+  /** Starts the thread now, and keeps it. If the proxy outlives its peer, the hash packages may later be replaced on disk. */
   keep(): void {
     this.#isPersistent = true
     try {

@@ -1,4 +1,4 @@
-/** The token buckets of one route's clients, in bounded memory. Pure. */
+/** The per-client token buckets behind one HTTP route's rate limit, in bounded memory. Pure. */
 import { isIP } from 'node:net'
 import type { RateLimit } from '../../../../../model/traffic/route-options.js'
 
@@ -15,7 +15,7 @@ export class RateBuckets {
   readonly #clientsMax: number
   /** When each client's bucket is full again. A client with a full bucket needs no entry. */
   readonly #fullAtMs = new Map<string, number>()
-  /** Refused clients, up to half of the table. No number of other clients displaces them. */
+  /** The clients that have hit the limit, up to half of the table. They are never evicted, however many other clients arrive. */
   readonly #rejected = new Set<string>()
   #sweptAtMs = 0
 

@@ -8,7 +8,10 @@ import type { IngressCounters } from '../../counters.js'
 import type { RouteStep } from '../request-context.js'
 import { clientOf, RateBuckets } from './rate-buckets.js'
 
-/** Keeps the counts of all routes. Steps cannot, because each change of a service makes them anew. */
+/**
+ * Keeps the token buckets of all routes. They cannot live in a route's middleware (its steps), which is rebuilt whenever the
+ * service changes.
+ */
 export class RateLimits {
   readonly #counters: IngressCounters
   readonly #buckets = new Map<string, RateBuckets>()

@@ -1,4 +1,8 @@
-/** Turns the options of a service's routes into steps, in their fixed order. A route without options gets none. */
+/**
+ * Builds each HTTP route's middleware chain from its options, such as authentication, rate limits and compression. The proxy runs
+ * these steps on every request before it forwards it, and stops at the first step that responds. Their order is fixed here. A
+ * route without options gets no steps of its own.
+ */
 import type { CatalogService } from '../../../../../model/traffic/catalog.js'
 import type { ResolvedRoute } from '../../../../../model/traffic/http-route.js'
 import type { ProxyContext } from '../../context.js'
@@ -16,10 +20,13 @@ import { redirect } from './redirect.js'
 import { sticky } from './sticky.js'
 import { timeouts } from './timeouts.js'
 
-/** A service's entry is replaced when it changes. Until then its steps stay, with the passwords that they have checked. */
+/**
+ * Caches the steps, and with them the passwords that they have checked. A service's catalog object is replaced whenever the
+ * service changes.
+ */
 const made = new WeakMap<CatalogService, readonly (readonly RouteStep[])[]>()
 
-/** In the order of the service's routes. */
+/** One list of steps for each of the service's routes, in the same order. */
 export function stepsOf(
   service: CatalogService,
   context: Pick<ProxyContext, 'catalog' | 'dialer'>,
@@ -39,7 +46,8 @@ export function stepsOf(
       addresses,
       redirect(route),
       cors(route), // a browser sends no credentials with a preflight
-      limit, // before the logins, whose checks are costly
+      // before authentication, whose checks are costly
+      limit,
       ...logins,
       otherSpellings(route, guarded),
       sticky(route, service, context.catalog),

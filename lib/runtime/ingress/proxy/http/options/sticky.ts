@@ -1,4 +1,7 @@
-/** Keeps a client with one task by a cookie. The cookie holds a digest of the task's id, so every node reads it alike. */
+/**
+ * The `sticky` option of an HTTP route: a cookie keeps each client on one task. It holds a digest of the task's id, so it works
+ * on every node.
+ */
 import { createHash } from 'node:crypto'
 import type { CatalogService, CatalogTask } from '../../../../../model/traffic/catalog.js'
 import type { RouteOptions, StickyCookie } from '../../../../../model/traffic/route-options.js'
@@ -7,7 +10,10 @@ import type { RouteStep } from '../request-context.js'
 
 /** The catalog returns the same list until a task changes. */
 const byDigest = new WeakMap<readonly CatalogTask[], ReadonlyMap<string, string>>()
-/** Engine.IO, the transport of socket.io. By default, its client keeps no cookies outside a browser or across origins. */
+/**
+ * Recognises Engine.IO, the transport of socket.io. By default, its client keeps no cookies outside a browser or across origins,
+ * so it is balanced by source address.
+ */
 const engineIo = /[?&]EIO=\d/
 
 export function sticky(

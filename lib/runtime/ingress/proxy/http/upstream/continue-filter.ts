@@ -1,4 +1,7 @@
-/** Takes the responses with status 100 out of a task's output. RFC 9110 §15.2 allows them unasked, but undici fails on them. Pure. */
+/**
+ * Removes `100 Continue` responses from a task's bytes before undici parses them. RFC 9110 §15.2 allows them even if the request
+ * did not ask for one, but undici fails on them. Pure.
+ */
 import { httpLimits } from '../limits.js'
 
 const statusEnd = 'HTTP/1.1 100'.length

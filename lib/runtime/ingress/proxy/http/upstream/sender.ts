@@ -1,4 +1,7 @@
-/** The ways to send a request to a task. Each uses a connection for one request at a time, and stops when it is destroyed. */
+/**
+ * The common interface of the proxy's three HTTP clients (undici, `node:http` and h2c), which send a request to a task. Each uses
+ * a given connection for one request at a time, and stops when that connection is destroyed.
+ */
 import type { Duplex, Writable } from 'node:stream'
 import type { RequestContext } from '../request-context.js'
 

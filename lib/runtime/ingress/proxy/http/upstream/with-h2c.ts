@@ -1,6 +1,6 @@
 /**
- * Sends a request over HTTP/2 without TLS. A connection carries one stream at a time, so the balancer, the pool and the drain count
- * these requests as they count all others.
+ * Forwards a proxied request to a task over HTTP/2 without TLS (h2c). A connection carries one stream at a time, so load
+ * balancing, pooling and draining count these requests as they count all others.
  */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type OutgoingHttpHeaders } from 'node:http2'
 import type { Duplex } from 'node:stream'
@@ -28,7 +28,10 @@ export const sendWithH2c: UpstreamSender = (connection, { method, path, headers,
   let received: readonly string[] = []
   let bytesLeft: number | undefined
   let isComplete = false
-  /** Node counts the unsent rest of a body against the session's memory for good. */
+  /**
+   * Whether the whole request body was sent. If not, the session is not reused, because Node permanently counts the unsent rest
+   * against its memory.
+   */
   let isSent = body === undefined
   let hasFailed = false
   const failure = watchFailure(session, stream)

@@ -1,4 +1,7 @@
-/** Sends any request over HTTP/1.1, also with what undici lacks: `Expect: 100-continue` and the trailers of a request. */
+/**
+ * Forwards a proxied request to a task over HTTP/1.1 with `node:http`. It handles any request, including what the faster undici
+ * client lacks: `Expect: 100-continue` and request trailers.
+ */
 import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http'
 import type { Socket } from 'node:net'
 import { destroyStream } from '../../splice.js'

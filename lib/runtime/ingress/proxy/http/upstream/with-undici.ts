@@ -1,4 +1,7 @@
-/** Sends a request over HTTP/1.1 whose body, if any, has arrived. undici takes less processor time for it than `node:http`. */
+/**
+ * Forwards a proxied request to a task over HTTP/1.1 with undici, which takes less CPU time than `node:http`. It is only for
+ * requests whose body, if any, has fully arrived.
+ */
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
@@ -24,7 +27,10 @@ export const sendWithUndici: UpstreamSender = (connection, { method, path, heade
   return handler
 }
 
-/** undici reads its parser from disk for the first request. A proxy that outlives its peer may by then find the file replaced. */
+/**
+ * Makes undici load its parser now, with a dummy request. It would otherwise read the file at the first real request, when a
+ * proxy that has outlived its peer may find it replaced.
+ */
 export function loadParser(): void {
   const connection: Duplex = new Duplex({ read: ignoreError, write: () => connection.destroy() })
   const handler = {
@@ -40,7 +46,7 @@ export function loadParser(): void {
 function clientOn(connection: Duplex) {
   let isUsed = false
   const client = new Client('http://task', {
-    // undici overlooks a connection that it gets at once.
+    // undici misses a connection that is passed to it synchronously.
     connect: (_options, done) =>
       queueMicrotask(() => {
         const isNew = !isUsed
