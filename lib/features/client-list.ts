@@ -1,4 +1,7 @@
-/** The features' side of a client. This list loads with the package, so a `client.ts` keeps heavy code behind `import()`. */
+/**
+ * Assembles the client API from the `client.ts` of every feature. This list is loaded with the package, so each `client.ts` keeps
+ * heavy code behind `import()`.
+ */
 
 import type { ClientDeps } from '../control/client/calls.js'
 import type { CoreClientHooks } from '../control/client/index.js'
@@ -41,4 +44,5 @@ export function featureMembers(deps: ClientDeps & WithCoordinator & MachineHandl
   }
 }
 
+/** The feature code that the core client calls. It is passed in, because the core may not import features. */
 export const coreNeeds: CoreClientHooks = { loadFiles: () => import('./blobs/spec-files.js'), evacuate }

@@ -36,7 +36,7 @@ export interface ManagerFeatureDeps {
   readonly usageSources?: UsageSources
 }
 
-/** A manager with the offers of all features. */
+/** A manager together with the `offers` of all features: the objects and functions that each exposes to other code. */
 export type FullManager = Manager<ReturnType<typeof managerFeatures>['offers']>
 
 /** A feature may use what the features before it offer. */

@@ -29,7 +29,7 @@ interface Followed {
   maySleep: boolean
   /** The service cannot have been idle for long enough before this time. */
   nextRequestAtMs: number
-  /** The service's version at the last question. A later spec may have a shorter `downAfterMs`. */
+  /** The service's version when the proxies were last asked whether it is idle. A later spec may have a shorter `downAfterMs`. */
   queriedVersion?: number
   /** A command for the service is under way. */
   isWriting: boolean
@@ -37,10 +37,16 @@ interface Followed {
 
 /** A longer pause delays growth. A round costs a few microseconds for each service and node. */
 const roundMs = 500
-/** Covers the proxies' responses and the write of a sleep. If the leader dies in between, new clients wait this long. */
+/**
+ * How long the proxies hold new connections while a service is put to sleep. It covers their responses and the write. If the
+ * leader dies in between, new clients wait this long.
+ */
 const sleepHoldMs = 10_000
 
-/** Lets `control/orchestrator/autoscale` decide about every service with `autoscale`, and writes the counts. */
+/**
+ * The leader's autoscaling loop. Each round passes the measured load of every service with `autoscale` to `decideCount`, and
+ * stores the resulting replica count. A service sleeps (is scaled to zero) only once it has been idle for `downAfterMs`.
+ */
 export class Autoscaler {
   readonly loop: ControllerLoop
   readonly #deps: AutoscalerDeps
@@ -90,7 +96,10 @@ export class Autoscaler {
     if (sleepy.length > 0) this.loop.spawn('sleep', () => abortable(this.#putToSleep(sleepy), this.loop.signal, 'sleep'))
   }
 
-  /** The proxies hold new clients from their last response on. Otherwise a client could still reach a task that then stops. */
+  /**
+   * Scales idle services to zero. From their second idle check on, the proxies hold new connections, so that no client reaches a
+   * task that is about to stop.
+   */
   async #putToSleep(sleepy: readonly Service[]): Promise<void> {
     const idle = await this.#idleOf(sleepy, 0)
     const writes = (await this.#idleOf(idle, sleepHoldMs)).map(async (service) => {

@@ -1,4 +1,7 @@
-/** Finds the autoscalers that cannot do their work. Pure. */
+/**
+ * Reports a problem (a built-in alert, shown by `skein status`) for each service whose autoscaling is blocked, and decides when
+ * that problem is resolved.
+ */
 
 import { type FoundProblem, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
 import {
@@ -12,7 +15,7 @@ import type { ScalingObstacle } from '../../model/spec/autoscale.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 
-/** The remedies take the service's name. */
+/** For each kind of obstacle, the problem's title and a function that builds the remedy from the service's name. */
 const blockerMessages = {
   max: ['needs more replicas than its maximum', (name) => `skein service autoscale ${name} changes its bounds and targets`],
   quota: [

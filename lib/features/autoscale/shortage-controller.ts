@@ -3,11 +3,14 @@ import { controllerLoop } from '../../control/manager/controllers/controller.js'
 import type { Controller } from '../../control/manager/controllers/leadership.js'
 import { planShortages, type Reconciler } from '../../control/orchestrator/index.js'
 
-/** With the limit below, this pause bounds the entries in the log, however often the amounts change. */
+/** Together with `servicesPerRound`, this pause limits the writes to the Raft log, however often the shortages change. */
 const roundMs = 1_000
 const servicesPerRound = 100
 
-/** Records which services lack nodes. It sleeps while no task changes. */
+/**
+ * Runs on the leader, and records for each service the extra nodes and resources that its unschedulable tasks need. It is idle
+ * while nothing changes.
+ */
 export function shortageController(deps: ControlDeps, reconciler: Pick<Reconciler, 'placementReport'>): Controller {
   return controllerLoop(deps, {
     name: 'shortages',

@@ -5,7 +5,7 @@ import { rowKinds, type StoreRow } from '../../protocol/store/rows.js'
 
 /**
  * @param rows In snapshot order: a service comes before its dependent rows.
- * @param unseal Returns a secret's plaintext. The backup is sealed with its own key.
+ * @param unseal Decrypts a secret. The backup is encrypted with its own key.
  */
 export function* rowsToBackUp(rows: Iterable<StoreRow>, unseal: BackupRuleContext['unseal']): Generator<StoreRow> {
   const saving = { unseal, needed: new Set<string>() }

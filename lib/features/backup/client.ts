@@ -1,3 +1,7 @@
+/**
+ * The client's backup API. `cluster.backup` streams the cluster state as one encrypted file. `cluster.backups` manages off-site
+ * backups, which also include volume data and are written to a target: a directory or an S3 bucket.
+ */
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { isDisconnect } from '../../base/retry.js'
 import type { ClientDeps } from '../../control/client/calls.js'
@@ -15,7 +19,7 @@ import { omissionsOfFile } from './file-omissions.js'
 /** Attempts before the first byte. Managers stop one after another in a rolling upgrade, which must not fail a backup. */
 const triesMax = 5
 
-/** The leader asks the target, which it tries for some time. */
+/** The default deadline of calls for which the leader contacts the target, since it retries for some time. */
 const targetWithinMs = 120_000
 
 export function backupClient(

@@ -1,4 +1,7 @@
-/** Turns the output of a backup command into what a backup stores, and that into an archive for a restore. No I/O. */
+/**
+ * A service can back up a volume with its own command, such as a database dump, which prints a tar archive or a single file.
+ * These functions convert that output to the form that a backup stores, and the stored form to a tar archive for a restore.
+ */
 import { posix } from 'node:path'
 import { natural, object, string } from '../../base/wire/decode.js'
 import { databaseMarkers } from '../../model/data/database-markers.js'
@@ -9,7 +12,7 @@ import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
 
 type Bytes = AsyncIterable<Uint8Array>
 
-/** A directory of the volume, as it is on the node. The path of the top is empty. */
+/** A directory of the volume, with the owner and mode that it has on the node. The root's path is empty. */
 export interface VolumeDirectory extends Top {
   readonly path: string
 }
@@ -17,7 +20,10 @@ export interface VolumeDirectory extends Top {
 /** Learns what an archive holds while it is read. */
 export interface ArchiveListener {
   onWarning(text: string): void
-  /** Called for each database marker that is nearer to the top than all earlier ones. The path is relative to the volume. */
+  /**
+   * Called for each database marker (a file name that identifies a database's directory) that is nearer to the root than all
+   * earlier ones. The path is relative to the volume.
+   */
   onMarker(path: string): void
 }
 

@@ -1,4 +1,4 @@
-/** What can be wrong with a backup, each with a hint. */
+/** The errors for a backup that cannot be read. Each says what to do next. */
 import { SkeinError } from '../../base/errors.js'
 import { releaseVersion } from '../../base/version.js'
 

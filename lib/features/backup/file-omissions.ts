@@ -1,4 +1,7 @@
-/** Names what a backup file leaves out, unless scheduled off-site backups hold it. */
+/**
+ * Builds the client's warnings about the volumes and images that a backup file does not contain, unless scheduled off-site
+ * backups cover them.
+ */
 import type { ClientCalls } from '../../control/client/calls.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'

@@ -22,7 +22,7 @@ export interface BackupDeps extends Pick<ControlDeps, 'clock' | 'leaderWaitMs' |
 
 /**
  * Streams a consistent snapshot that includes every write acknowledged before the call.
- * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_PRECONDITION (the cluster is still being founded), ERR_SKEIN_CORRUPT (a
+ * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_PRECONDITION (the cluster is still bootstrapping), ERR_SKEIN_CORRUPT (a
  * secret cannot be decrypted)
  */
 export async function* streamBackup(
@@ -55,7 +55,7 @@ function* withServices(rows: Iterable<StoreRow>, services: ReadonlyMap<string, S
   for (const row of rows) yield row.kind === 'service' ? { ...row, record: services.get(row.key) } : row
 }
 
-/** Verifies each piece, so that a backup never holds a damaged copy. */
+/** Fetches the blobs (image layers and uploaded files), and verifies each piece, so that a backup never contains a damaged one. */
 async function* copiesOf(deps: BackupDeps, blobs: Iterable<StoredBlob>, signal: AbortSignal): AsyncGenerator<CopyPart> {
   for (const blob of blobs) {
     const locateBlob = async () => {

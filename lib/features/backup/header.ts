@@ -18,7 +18,7 @@ const formatVersion = 1
 export interface BackupHeader {
   /** Release of the manager that wrote the backup. */
   readonly release: string
-  /** See `model/level`: a release that does not understand this level does not understand the rows. */
+  /** The cluster's feature level. A release that does not support it cannot read the rows. */
   readonly level: number
   readonly cluster: string
   /** ISO 8601, by the clock of the manager that wrote it. */

@@ -1,5 +1,7 @@
 /**
- * backup: the tables of a running cluster as one sealed file, and the tables of a new cluster from such a file.
+ * Backup and restore of the cluster state. A manager writes its tables as one file, encrypted with a passphrase, and a restore
+ * builds the tables of a new cluster from that file. `off-site/` and `leader/` add off-site backups, which also include volume
+ * data.
  * @module
  */
 

@@ -9,7 +9,7 @@ import { BackupRunData } from './leader/run-data.js'
 import { backupScheduleController } from './leader/schedule-controller.js'
 import { backupProblems } from './leader/status.js'
 
-/** Backups of the cluster's state, and runs that take the volumes off site too. */
+/** The manager side of the backup feature: backups of the cluster state, and off-site backups, which also include the volumes. */
 export function backupManager(deps: FeatureDeps & { readonly bulk: BulkTransport }) {
   const data = new BackupRunData(deps)
   const ofFile: Handlers<'backup'> = { backup: (key, { signal }) => streamBackup(deps, key, signal) }

@@ -103,6 +103,7 @@ function textOf(head: Uint8Array): string {
   return Buffer.from(head).toString('utf8')
 }
 
+/** The associated data that the encryption authenticates. It ties a piece to its position and its backup. */
 function purposeOf(head: string, number: number, flag: number): string {
   return `piece ${number}/${flag} of ${head}`
 }

@@ -1,4 +1,7 @@
-/** The bytes of a backup → rows. Pure. */
+/**
+ * Decodes a backup file into the rows of the cluster state. After its header, the file consists of encrypted pieces. Each holds a
+ * batch of rows, or a part of a stored image or file, which is passed to `onCopy`. Pure.
+ */
 
 import { isSkeinError } from '../../base/errors.js'
 import { decode } from '../../base/wire/codec.js'
@@ -41,7 +44,7 @@ export class BackupReader {
     this.#pieces.finish()
   }
 
-  /** The piece is authenticated, so decoding fails only if a release changed the row format without raising the level. */
+  /** The piece is authenticated, so decoding fails only if a release changed the row format without raising the feature level. */
   #rowsIn(piece: Uint8Array): readonly StoreRow[] {
     try {
       const value = decode(piece, piecesMaxBytes)

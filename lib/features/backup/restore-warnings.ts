@@ -17,10 +17,13 @@ export function completedJobs(view: StoreView): readonly Service[] {
   })
 }
 
-/** What `Service.stopped` names as the caller, if a restore has stopped the service. */
+/** The value of `Service.stopped.by` for a service that a restore has stopped. */
 export const byRestore = 'restore'
 
-/** The services that are never restarted, and that nothing awaits, as Compose files write a seed. They may have completed. */
+/**
+ * The services that are never restarted, and whose completion no other service waits for. Compose files often seed a database
+ * this way, so they may already have completed.
+ */
 export function looseOneShots(view: StoreView): readonly Service[] {
   const awaited = awaitedServices(view)
   return [...view.services()].filter((service) => {
@@ -54,7 +57,10 @@ export function restoreWarnings(view: StoreView, created: string, nowMs: number)
   ].flatMap((text) => text || [])
 }
 
-/** The services that are meant to complete without being jobs, as Compose files write a seed. They have no record of their runs. */
+/**
+ * The services that are not jobs, but whose completion another service waits for, such as a database seed in a Compose file.
+ * Nothing records whether they have run.
+ */
 function awaitedServices(view: StoreView): readonly Service[] {
   const awaited = [...view.services()].flatMap(({ spec: { dependsOn = [] }, namespace }) =>
     dependsOn
@@ -67,7 +73,7 @@ function awaitedServices(view: StoreView): readonly Service[] {
   return [...new Set(awaited)].filter(({ spec, stopped }) => spec.mode?.job === undefined && stopped === undefined)
 }
 
-/** A rehearsal pauses services, but not the queues that they work on. */
+/** Warns about waiting queue jobs in a rehearsal (a test restore), which pauses services but not their queues. */
 export function rehearsalWarning(view: StoreView): string | undefined {
   if (!isRehearsal(view)) return undefined
   const queues = [...view.queues.all()].flatMap((queue) => {

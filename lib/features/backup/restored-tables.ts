@@ -1,4 +1,7 @@
-/** Builds the initial tables of a new cluster from the rows of a backup. Pure, except for generating ids. */
+/**
+ * Builds the initial state of a new cluster from the rows of a backup. A binding records which node has a volume's data, and a
+ * "run" is an off-site backup, which includes that data. Pure, except for generating ids.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
@@ -25,12 +28,12 @@ import { Tables } from '../../protocol/store/tables.js'
 import type { BackupHeader } from './header.js'
 import { byRestore, completedJobs, looseOneShots } from './restore-warnings.js'
 
-/** The new cluster, and the manager that founds it. */
+/** The new cluster, and the manager that bootstraps it. */
 export interface RestoringManager {
   readonly cluster: string
   readonly access: Access
   readonly node: { readonly id: string; readonly name: string; readonly raftId: number; readonly certificate: NodeCertificate }
-  /** Seals a secret's value with the new cluster's data key. */
+  /** Encrypts a secret's value with the new cluster's data key. */
   readonly sealSecret: RestoreRuleContext['seal']
   /** Milliseconds since 1970. */
   readonly nowMs: number
@@ -38,13 +41,13 @@ export interface RestoringManager {
   readonly random: Random
 }
 
-/** What an off-site run adds to its backup of the state. */
+/** What an off-site backup contains in addition to the cluster state. */
 export interface BackupRunInfo {
   readonly run: string
   readonly isRehearsal: boolean
   /** The bindings whose data the run holds, each with the name of its node. */
   readonly volumes: readonly { readonly binding: string; readonly nodeName: string }[]
-  /** The bindings that had nothing to lose. */
+  /** The bindings that had no data to back up. */
   readonly withoutData: readonly string[]
   /** The project files that the run holds. */
   readonly files?: readonly (StackRef & { readonly path: string })[]
@@ -59,7 +62,10 @@ const leastJump = 2 ** 36
 /** Upper bound on a log's append rate. The old cluster may have kept writing since the backup. */
 const entriesPerMs = 20
 
-/** Each id is sent with every list of images. The images of still earlier clusters stay on the engines. */
+/**
+ * How many ids of predecessor clusters are remembered. Each id is sent with every list of images. The images of still earlier
+ * clusters stay on the Docker engines.
+ */
 const restoresMax = 16
 
 /** How far the log of the new cluster begins above the old one's. */
@@ -98,7 +104,10 @@ export class RestoredTables {
     if (record !== undefined) this.#tables.write({ ...row, record } as StoreRow)
   }
 
-  /** Keeps the completed jobs from running again, as a stack rollback does, and stops likely seeds. Call after the last row. */
+  /**
+   * Keeps completed jobs from running again, as a stack rollback does, and stops one-shot services that probably seed a database.
+   * Call after the last row.
+   */
   skipCompletedJobs(): void {
     for (const job of completedJobs(this.#tables)) {
       const reverted = { specVersion: job.specVersion, isSkipped: true }
@@ -112,7 +121,7 @@ export class RestoredTables {
   /**
    * Call after the last row.
    * @param file Used in error messages.
-   * @param copies The files of blobs that the founder's directory will hold.
+   * @param copies The blob files that the first manager's data directory will hold.
    * @throws {SkeinError} ERR_SKEIN_CORRUPT when the rows are inconsistent
    */
   finish(file: string, copies: ReadonlySet<string> = new Set(), run?: BackupRunInfo): Tables {
@@ -155,20 +164,23 @@ export class RestoredTables {
   }
 }
 
-/** Makes all data wait for its import. Copies that a machine still has are found again by their metadata. */
+/**
+ * Marks the data of all volumes as lost, so that it awaits import from the backup. Snapshots that a host still has are
+ * rediscovered from their metadata.
+ */
 function loseData(tables: Tables, { volumes, withoutData }: BackupRunInfo): void {
   const lost = (name: string, nodeName: string): VolumeBinding => {
     const leftBy = tables.volume(name)?.leftBy
     return { ...lostBinding(name, nodeName), ...(leftBy && { leftBy }) }
   }
   for (const { id } of [...tables.dataCopies()]) tables.write({ kind: 'spare', key: id, record: undefined })
-  // The backup has named these as left out. A machine that still has one gives it to its slot again.
+  // The backup lists automatic volumes as left out. A host that still has one gives it to the same replica again.
   for (const { name } of [...tables.automaticVolumes()]) tables.write({ kind: 'volume', key: name, record: undefined })
   for (const { name, node, nodeName, hasData, awaits } of [...tables.volumes()]) {
     const isEmpty = !hasData || awaits === 'creation' || withoutData.includes(name)
     if (node !== undefined) tables.write({ kind: 'volume', key: name, record: isEmpty ? undefined : lost(name, nodeName) })
   }
-  // Data may have been bound or moved between its copy and the backup of the state.
+  // A volume may have been bound or moved between its snapshot and the backup of the state.
   for (const { binding, nodeName } of volumes) tables.write({ kind: 'volume', key: binding, record: lost(binding, nodeName) })
 }
 

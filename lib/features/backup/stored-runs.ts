@@ -1,4 +1,7 @@
-/** The public functions that read a target without a cluster. The code behind them is loaded on first use. */
+/**
+ * The public functions that read off-site backups from their target (a bucket or directory) without a cluster. The implementation
+ * is loaded on first use.
+ */
 
 import { copyInput } from '../../base/copy.js'
 import { systemClock } from '../../base/system.js'

@@ -1,4 +1,6 @@
-/** Tables → the bytes of a backup. Pure. */
+/**
+ * Encodes the cluster state as a backup file: a header, followed by separately encrypted pieces that hold batches of rows. Pure.
+ */
 
 import { releaseVersion } from '../../base/version.js'
 import { encode } from '../../base/wire/codec.js'
@@ -14,7 +16,7 @@ import { BackupPieceWriter } from './pieces.js'
 
 /**
  * Rows are batched up to this size. Larger pieces block the event loop longer and cost readers more memory. Smaller pieces need
- * more seals and messages.
+ * more encryption calls and messages.
  */
 const pieceBytes = 128 * 1024
 
@@ -41,7 +43,7 @@ export interface CopyPart {
   readonly data: Uint8Array
 }
 
-/** Like `backupBytes`, with the copies of blobs before the last piece. */
+/** Like `backupBytes`, but also includes blobs (stored images and files), before the last piece. */
 export async function* backupWithCopies(
   source: BackupSource,
   key: PassphraseKey,

@@ -1,3 +1,7 @@
+/**
+ * A node's local storage for blobs: image layers and uploaded files. A finished file is named by the SHA-256 of its encrypted
+ * bytes, and an unfinished one ends in `.part`.
+ */
 import { createHash, type Hash, randomBytes } from 'node:crypto'
 import { constants, createReadStream } from 'node:fs'
 import { type FileHandle, mkdir, mkdtemp, open, readdir, rm, stat, statfs } from 'node:fs/promises'
@@ -25,7 +29,10 @@ export class BlobStore {
   /** Undefined for a peer without a directory, which uses a temporary one. */
   readonly #configuredDir: string | undefined
   readonly #bulk: Pick<BulkTransport, 'read'>
-  /** A copy for a former leader may still run. */
+  /**
+   * The latest copy operation for each file. A new one queues behind it, because one that a former leader requested may still be
+   * running.
+   */
   readonly #copies = new Map<string, Promise<void>>()
   #made: Promise<string> | undefined
 
@@ -45,7 +52,10 @@ export class BlobStore {
     }
   }
 
-  /** Each chunk is one sealed piece, if `offset` is the start of one. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_STORAGE */
+  /**
+   * Each chunk is one encrypted piece of the blob, if `offset` is the start of a piece.
+   * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_STORAGE
+   */
   async *read(name: string, offset: number): AsyncGenerator<Uint8Array> {
     try {
       yield* chunksOf(join(await this.#dir(), name), offset)
@@ -82,7 +92,7 @@ export class BlobStore {
       await rm(this.#configuredDir === undefined ? made : join(made, 'scratch'), { recursive: true, force: true })
   }
 
-  /** A peer that never holds a blob gets no directory for them. */
+  /** Creates the directory on first use, so a peer that never holds a blob has none. */
   #dir(): Promise<string> {
     this.#made ??= (async () => {
       const path = this.#configuredDir ?? (await mkdtemp(join(tmpdir(), 'skein-blobs-')))
@@ -117,7 +127,7 @@ export class BlobStore {
         return await this.#enqueueCopy(dir, request, signal)
       case 'verify': {
         const path = join(dir, request.file)
-        // A copy that cannot be read is as useless as a damaged one, but it may be readable later.
+        // Only a wrong hash removes the file. A read error leaves it, because it may be readable later.
         if ((await hashOf(path, signal)).digest('hex') !== request.file) await rm(path, { force: true })
         return
       }
@@ -136,7 +146,7 @@ export class BlobStore {
     await queued.finally(() => this.#copies.get(request.file) === queued && this.#copies.delete(request.file))
   }
 
-  /** Goes on with what an earlier attempt has left. */
+  /** Downloads a blob from the nodes that hold it, resuming from the partial file of an earlier attempt. */
   async #copy(dir: string, { file, sizeBytes, from }: Request<'copy'>, signal: AbortSignal): Promise<void> {
     if ((await sizeOf(join(dir, file))) === sizeBytes) return
     const [part, path] = [`${file}.part`, join(dir, `${file}.part`)]
@@ -226,7 +236,7 @@ async function checkFreeSpace(dir: string, sizeBytes: number): Promise<void> {
   throw new SkeinError('ERR_SKEIN_STORAGE', message, { file: dir })
 }
 
-/** The node needs the space more than the next attempt needs the part. */
+/** Rethrows the error. If the disk is full, it first deletes the partial file, because free space matters more than resuming. */
 async function dropIfFull(path: string, error: unknown): Promise<never> {
   if (isFull(error)) await rm(path, { force: true })
   throw error

@@ -1,4 +1,4 @@
-/** Implements `Cluster.blobs`. */
+/** The client side of `Cluster.blobs`, which uploads files or bytes to the cluster. A blob is stored under its SHA-256 digest. */
 
 import { stat } from 'node:fs/promises'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
@@ -9,7 +9,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import { type Blobs, digestsPerCallMax, type TransferOptions } from '../../protocol/contract/data/blobs.js'
 import { type BlobSource, sendBlobs, sourceOfBytes, sourceOfFile, type UploadSource } from './index.js'
 
-/** The deadline of each call. A new leader first reads what an upload has so far, which may be gigabytes. */
+/** The timeout of each call of an upload. A new leader first reads everything uploaded so far, which may be gigabytes. */
 export const stepMs = 300_000
 
 export function blobsClient(calls: ClientCalls): Pick<Cluster, 'blobs'> {
@@ -43,7 +43,10 @@ export function uploadBlobs(
   return sendBlobs((method, params) => call(method, params, step), clock, sources, o).catch(failureOf(what))
 }
 
-/** For `catch`: names the subject, and explains the rejection by a release that has no blobs. */
+/**
+ * Returns a `catch` handler that prefixes errors with `what`, and explains the error from a manager that is too old to support
+ * blobs.
+ */
 export function failureOf(what: string): (cause: unknown) => never {
   return (cause) => {
     if (isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) {

@@ -1,4 +1,7 @@
-/** Reads a blob from its holders. */
+/**
+ * Downloads and decrypts a blob (an image layer or uploaded files) from its holders, the nodes that store a replica. Blobs are
+ * encrypted in pieces, so a download can resume on another holder.
+ */
 import { createHash } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'
 import { isOneOf, messageOf, SkeinError } from '../../base/errors.js'
@@ -23,15 +26,15 @@ const retryMs = 1_000
 /** Long enough for an election. */
 const locateWithinMs = 30_000
 
-/** The plain bytes of `fetchPieces`. */
+/** Like `fetchPieces`, but yields only the decrypted bytes. */
 export async function* fetchBlob(...request: Parameters<typeof fetchPieces>): AsyncGenerator<Uint8Array> {
   for await (const { plain } of fetchPieces(...request)) yield plain
 }
 
 /**
- * Yields the verified pieces. After a failure it goes on at the same piece, with the next holder.
- * @param locate With `true`, a holder's copy was damaged or gone.
- * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_PRECONDITION (no holder answers), or as `locate`
+ * Yields the verified pieces. After a failure, it resumes at the same piece with the next holder.
+ * @param locate Looks up the holders and the key. It is called with `true` to report a damaged or missing replica.
+ * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_PRECONDITION (no holder responds), or whatever `locate` throws
  */
 export async function* fetchPieces(
   { bulk, clock }: FetchDeps,
@@ -77,7 +80,7 @@ function damaged({ digest }: BlobLocation, reason: string): SkeinError {
   return new SkeinError('ERR_SKEIN_CORRUPT', message, { file: digest })
 }
 
-/** The blobs as the drivers of `node` get them. */
+/** The interface through which the drivers on `node` read their tasks' blobs. */
 export function taskBlobs(deps: FetchDeps, caller: ControlCaller, node: string, blobStore: BlobStore): TaskBlobs {
   const locate = (task: string, digest: string, signal: AbortSignal, isDoubted = false) =>
     caller.call('blobs.locate', { ref: node, task, digest, isDoubted }, headOf('blobs', { signal, deadlineMs: locateWithinMs }))

@@ -5,7 +5,10 @@ import type { BlobDeps } from './leader/deps.js'
 import { blobHandlers } from './leader/handlers.js'
 import { blobProblems } from './problems.js'
 
-/** Stored files and layers, with two copies of each. */
+/**
+ * The manager side of blobs (image layers and uploaded files): the RPC handlers, and the leader's controller that keeps two
+ * replicas of each.
+ */
 export function blobsManager(deps: FeatureDeps & Pick<BlobDeps, 'callBlobStore' | 'bulk'>) {
   const blobs = termSlot<BlobController>(deps)
   return managerFeature({

@@ -1,4 +1,7 @@
-/** A stored blob is a row of sealed pieces. A reader can begin at any piece, and notices damage at the piece that has it. Pure. */
+/**
+ * The stored format of a blob (an image layer or uploaded files): a sequence of separately encrypted ("sealed") pieces. A reader
+ * can start at any piece, and detects corruption as soon as it reaches the damaged one. Pure.
+ */
 import { SkeinError } from '../../base/errors.js'
 import { seal, unseal } from '../../protocol/security/index.js'
 
@@ -76,6 +79,7 @@ function damaged(file: string, index: number, cause?: unknown): SkeinError {
   return new SkeinError('ERR_SKEIN_CORRUPT', `its copy is damaged from byte ${offset} on`, { file, offset }, { cause })
 }
 
+/** The associated data that the encryption authenticates. It ties a piece to its position and its blob. */
 function purposeOf(digest: string, index: number): string {
   return `piece ${index} of ${digest}`
 }

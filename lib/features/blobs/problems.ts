@@ -1,4 +1,7 @@
-/** Finds the stored images and files that lack copies. Pure. */
+/**
+ * Reports a problem (an alert in `skein status`) when stored images and files have no live replica, or have only one although
+ * another node could store a second. Pure.
+ */
 
 import { type FoundProblem, nodeProblemId, type ProblemContext, type ProblemId } from '../../control/manager/problem-context.js'
 import { closedBecause, headOf, type ProblemOutcome, recovered, unknownBecause } from '../../control/manager/problem-outcome.js'
@@ -7,7 +10,7 @@ import { namespaceOf } from '../../model/tenants/namespace.js'
 import { type BlobUse, blobUses, describeBlobUses } from '../../protocol/store/resources/blob/queries.js'
 import { blobStoresOf, liveHolders, takersOf } from './leader/placement.js'
 
-/** A second copy of a large image needs this long. */
+/** The grace period before a single replica is reported. Replicating a large image takes this long. */
 const secondCopyMs = 120_000
 
 export const blobProblems = { finders: [findBlobs], endings: { blobs: endOfBlobs } }
@@ -42,6 +45,7 @@ function* findBlobs({ view }: ProblemContext): Generator<FoundProblem> {
   }
 }
 
+/** Decides how a problem that is no longer detected has ended. */
 function endOfBlobs({ view }: ProblemContext, subject: string): ProblemOutcome {
   const [namespace, lack] = headOf(subject)
   const copies = [...blobUses(view)].flatMap(({ blob }) =>

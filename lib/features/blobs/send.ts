@@ -1,4 +1,7 @@
-/** The sender's side of an upload. */
+/**
+ * The client side of a resumable upload of blobs (image layers or packed files). It reserves the blobs, which protects them from
+ * garbage collection, writes the missing ones through the leader, and waits until they are replicated.
+ */
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -14,7 +17,10 @@ export interface BlobSource {
   read(offset: number, length: number): Promise<Uint8Array>
 }
 
-/** A blob that lies on a node. `pass` has the leader fetch and write a part, and answers as `blobs.write` does. */
+/**
+ * A blob whose bytes are on a node. `pass` asks the leader to fetch and write one part. Like `blobs.write`, it resolves with the
+ * next offset, or with null once the blob is stored.
+ */
 export interface RemoteSource extends Omit<BlobSource, 'read'> {
   pass(offset: number, length: number): Promise<number | null>
 }
@@ -30,11 +36,14 @@ const stalledMs = 60_000
 const retryMs = 1_000
 /** A reservation lasts an hour. */
 const renewAfterMs = 600_000
-/** A write grows while it takes less than this, so that progress is seen on a slow line too. */
+/**
+ * The write size doubles while a write takes less than this, and halves otherwise, so that progress is reported on a slow
+ * connection too.
+ */
 const writeMs = 500
 
 /**
- * Sends what the cluster lacks, and waits for the second copies. Resolves with the bytes that were sent.
+ * Sends the blobs that the cluster lacks, and waits for their second replicas. Resolves with the number of bytes sent.
  * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED
  */
 export async function sendBlobs(
@@ -57,7 +66,7 @@ export async function sendBlobs(
 
   async function send(source: UploadSource): Promise<void> {
     const { sizeBytes } = source
-    // Most small blobs are new. For a large one, a write without data asks where to go on.
+    // A small blob is usually new, so it is sent at once. For a large one, an empty write first asks where to resume.
     let length = sizeBytes <= pieceBytes ? sizeBytes : 0
     for (let offset = 0; ; ) {
       const beganMs = clock.now()

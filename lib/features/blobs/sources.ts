@@ -1,4 +1,4 @@
-/** Bytes and files as sources of an upload. */
+/** Wraps bytes or a file for upload to the cluster, with a SHA-256 digest, a size, and reads at any offset. */
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { open } from 'node:fs/promises'
@@ -9,7 +9,7 @@ export function sourceOfBytes(bytes: Uint8Array): BlobSource {
   return { digest, sizeBytes: bytes.length, read: async (offset, length) => bytes.subarray(offset, offset + length) }
 }
 
-/** @param known Spares reading the file twice. */
+/** @param known The digest and size, if the caller has them. This saves reading the file twice. */
 export async function sourceOfFile(
   path: string,
   signal: AbortSignal | undefined,

@@ -1,4 +1,7 @@
-/** Replaces the paths of the caller's host in a spec by the digests of what they hold. */
+/**
+ * Handles the local paths in a service spec (`task.files` and mounts of type `files`), in the client. Their contents are uploaded
+ * to the cluster as blobs, and the spec is rewritten to refer to them by digest.
+ */
 
 import { basename, isAbsolute, resolve } from 'node:path'
 import { isSkeinError } from '../../base/errors.js'
@@ -16,7 +19,10 @@ import { type BlobUpload, readUpload, reserveUpload, sendUpload, withHint } from
 
 export const ignoreFileHint = `list what the task does not need in ${ignoreFile}`
 
-/** Sends nothing. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, and as `readUpload` */
+/**
+ * Hashes the local files and rewrites the spec, without uploading anything.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, or any error of `readUpload`
+ */
 export async function readFilesOf(
   inputSpec: ServiceSpec,
   signal: AbortSignal | undefined,
@@ -46,7 +52,10 @@ export async function readFilesOf(
   return { spec: { ...spec, task: { ...task, ...(task.mounts && { mounts }) } }, uploads }
 }
 
-/** An absolute working directory inside the folder becomes a relative one. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+/**
+ * Points `task.files` at the uploaded folder. An absolute working directory inside that folder becomes a relative one.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
+ */
 export function withCode({ workingDir: input, ...task }: TaskTemplate, path: string, upload: BlobUpload): TaskTemplate {
   if (!upload.isDirectory)
     throw invalidSpecError('task.files', `${upload.folder.name} is a file; name the folder that holds it`, path)
@@ -75,7 +84,8 @@ export async function sendFilesOf(calls: ClientCalls, inputSpec: ServiceSpec, o:
   const { spec, uploads } = await readFilesOf(inputSpec, signal)
   for (const upload of uploads) {
     const isStored = await reserveUpload(calls, upload, signal ? { signal } : {}).catch((error: unknown) => {
-      // A worker's key may confirm a service, and uploads nothing. The write refuses whatever else the caller may not do.
+      // A worker's credentials may confirm an existing service, but may not upload. If the caller attempts more than that, the
+      // later write of the service rejects it.
       if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) return true
       throw error
     })

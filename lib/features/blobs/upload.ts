@@ -1,4 +1,7 @@
-/** A file or folder of the caller's, from its first reading to its upload. */
+/**
+ * Uploads a file or folder from the client's machine as a blob: a tar archive that the cluster stores under its digest. The
+ * digest is computed first, so that content that is already stored need not be sent.
+ */
 
 import { createHash } from 'node:crypto'
 import { createWriteStream } from 'node:fs'
@@ -23,7 +26,7 @@ export interface BlobUpload {
   readonly sizeBytes: number
   /** Files and links. */
   readonly count: number
-  /** The directory holds nothing but what keeps it in a repository. */
+  /** True if the directory holds nothing but placeholder files such as `.gitkeep`. */
   readonly isEmpty: boolean
 }
 
@@ -68,7 +71,10 @@ export function withHint(error: unknown, hint: string): unknown {
   return new SkeinError(error.code, `${error.message}; ${hint}`, error.detail, { cause: error.cause })
 }
 
-/** False if the upload has to be sent. Without a reservation, a stored upload could be collected before the write that names it. */
+/**
+ * Reserves the blob if the cluster already has it, and resolves with false if it must be sent. Without a reservation, it could be
+ * garbage-collected before the write that refers to it.
+ */
 export async function reserveUpload(calls: ClientCalls, { digest, packedBytes }: BlobUpload, call: Call): Promise<boolean> {
   if ((await blobsClient(calls).blobs.missing([digest], call)).length > 0) return false
   return (await calls.call('blobs.reserve', { blobs: [{ digest, sizeBytes: packedBytes }] }, call)).length === 0

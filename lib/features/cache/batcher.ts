@@ -1,4 +1,10 @@
-/** Sends the cache operations of one peer or client in one namespace. One batch is under way at a time, which keeps their order. */
+/**
+ * Sends the cache operations of one peer or client, in one namespace, to the leader. Only one batch is in flight at a time, which
+ * preserves their order.
+ *
+ * Each response carries a pass: a single-use token for the next batch. The leader applies a `set` only with a pass that is recent
+ * enough, so a delayed request cannot write after its deadline.
+ */
 
 import { nanoid } from 'nanoid'
 import type { Clock } from '../../base/clock.js'
@@ -26,7 +32,9 @@ export interface CallLimits {
   readonly requestId: string
   readonly deadlineMs: number
   readonly endMs: number
-  /** The operation misses early if the leader is unresponsive. Has no effect on one that cannot miss. */
+  /**
+   * If true, the operation resolves as a cache miss as soon as the leader is unresponsive. Has no effect on one that cannot miss.
+   */
   readonly isHasty: boolean
   readonly signal: AbortSignal | undefined
 }
@@ -43,10 +51,13 @@ interface Waiting {
   isInDoubt: boolean
 }
 
-/** Silence is counted in ticks, so an app that blocks its event loop does not mistake that for an unresponsive leader. */
+/**
+ * The time without a response is counted in timer ticks, so that an app that blocks its event loop does not mistake that for an
+ * unresponsive leader.
+ */
 const [tickMs, silentTicksMax] = [50, 5]
 const attemptMs = 5_000
-/** Every release's leader answers a list of keys with its confirmed version. This list is empty. */
+/** Listing this empty kv prefix returns the leader's confirmed state version. That works with a leader of any release. */
 const unusedPrefix = 'skein.cache-level'
 const waitingMax = { ops: 100_000, bytes: 64 * 1024 * 1024 } as const
 
@@ -158,7 +169,10 @@ export class CacheBatcher {
     }
   }
 
-  /** Any manager answers `status` from its own tables, which may lack a level that the leader has reached. */
+  /**
+   * The cluster's feature level, as of `version` or later. Any manager serves `status` from its own state, which may lag behind
+   * the leader's.
+   */
   async #levelSince(version: number, head: CallHead): Promise<number> {
     const endMs = this.clock.now() + attemptMs
     while (this.clock.now() < endMs) {
@@ -186,7 +200,7 @@ export class CacheBatcher {
     this.#dropSettled()
   }
 
-  /** The caller of an aborted operation has been rejected already. */
+  /** Settles an operation that has timed out or was aborted. The caller of an aborted one has already been rejected. */
   #endIfOver(waiting: Waiting, nowMs: number): void {
     const { signal, endMs } = waiting.limits
     if (waiting.isSettled || (nowMs < endMs && !signal?.aborted)) return
@@ -211,7 +225,7 @@ export class CacheBatcher {
   }
 }
 
-/** Giving these up leaves no old value readable. */
+/** True for the operations that may resolve as a miss instead of failing, because dropping them leaves no stale value readable. */
 function mayMiss({ op }: CacheOp): boolean {
   return op === 'get' || op === 'reserve' || op === 'fill'
 }

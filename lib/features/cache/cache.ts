@@ -1,4 +1,9 @@
-/** The public `Cache` object. */
+/**
+ * The public `Cache` object, which runs in the app's process. The entries are kept in the leader's memory.
+ *
+ * On a miss in `getOrSet`, the leader issues a ticket for the key. The loaded value is stored only if that ticket is still valid,
+ * and any write or delete of the key invalidates it.
+ */
 
 import { abortable } from '../../base/async/abort.js'
 import { awaitingGroup, HandlerGroup } from '../../base/async/handler-group.js'
@@ -24,8 +29,8 @@ interface Shared {
 }
 
 /**
- * The callers that await the leader's response for one key. If none comes, they share one load. Nobody joins after that load has
- * begun, so it sees every write that had resolved before any of their calls.
+ * The `getOrSet` callers that await the leader's response for one key. If none comes, they share one load. No caller joins after
+ * that load has begun, so it sees every write that had resolved before any of their calls.
  */
 interface Cohort {
   waiting: number
@@ -39,9 +44,9 @@ interface Load {
   readonly done: Promise<() => unknown>
 }
 
-/** An older load may hang, for example on a dead connection, so it gets no more callers. */
+/** New callers do not join a load that is older than this. It may be hanging, for example on a dead connection. */
 const sharedForMs = 10_000
-/** A caller that has shared a load for this long checks whether that load waits for it. */
+/** After waiting this long for a shared load, a caller checks for a deadlock: the load may itself be waiting for that caller. */
 const cycleCheckMs = 250
 
 const sharedByDeps = new WeakMap<BatcherDeps, Shared>()

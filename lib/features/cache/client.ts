@@ -1,4 +1,4 @@
-/** The public `caches` object. */
+/** The client side of `cluster.caches`, which reports the usage of the leader's in-memory cache and sets its size limit. */
 
 import type { ClientCalls } from '../../control/client/calls.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'

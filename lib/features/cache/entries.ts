@@ -1,10 +1,13 @@
-/** The cache entries of one namespace, in the order of their last use. Pure. */
+/**
+ * The LRU map that holds one namespace's cache entries on the leader. An entry is either a value, or a ticket: a placeholder for
+ * a value that a client is loading. Pure.
+ */
 
 import type { KeyCursor, KeyPage } from '../../model/apps/cache.js'
 
-/** An entry's object, its slot in the map, and the headers of its strings. */
+/** The estimated memory of an entry besides its key and value: the object, its slot in the map, and the string headers. */
 const overheadBytes = 256
-/** The work of one `clear` and of one page of keys, so that neither delays the leader's heartbeats. */
+/** Limits on one `clear` and on one page of keys, so that neither delays the leader's heartbeats. */
 const [clearedMax, pageKeysMax] = [20_000, 2_000]
 
 export interface CacheContent {
@@ -16,7 +19,7 @@ export interface CacheContent {
 
 interface Entry extends CacheContent {
   readonly key: string
-  /** Rises in the order of the map. */
+  /** Increases in the map's insertion order. It serves as the cursor for listing keys. */
   readonly serial: number
   older: Entry | undefined
   newer: Entry | undefined
@@ -37,7 +40,7 @@ export class CacheEntries {
     return this.#sizeBytes
   }
 
-  /** Counts as a use. */
+  /** Also marks the entry as the most recently used. */
   get(key: string, nowMs: number): CacheContent | undefined {
     const entry = this.#byKey.get(key)
     if (entry === undefined) return undefined
@@ -51,7 +54,7 @@ export class CacheEntries {
     const old = this.#byKey.get(key)
     if (old !== undefined) this.#unlink(old)
     const serial = old?.serial ?? ++this.#serial
-    // The map keeps the first string of a key, so a second one would take memory too.
+    // Reuse the key string that the map already holds. An equal second string would take extra memory.
     const entry = { key: old?.key ?? key, text, isTicket, expiresAtMs, serial, older: undefined, newer: undefined }
     this.#byKey.set(key, entry)
     this.#append(entry)

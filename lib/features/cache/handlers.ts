@@ -1,4 +1,6 @@
-/** The RPC methods of the cache. Its entries live in the leader's memory for one term. */
+/**
+ * The leader's RPC handlers for the cache. Entries are kept only in the leader's memory, and are dropped when its Raft term ends.
+ */
 
 import { makeId } from '../../base/ids.js'
 import { setImmediate } from '../../base/timers.js'
@@ -28,7 +30,10 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
   const isOn = (): boolean => levelOf(store.view().cluster) >= cacheLevel
   const exists = ({ id, name }: NamespaceRef): boolean => name === defaultNamespace || store.view().namespace(name)?.id === id
   const tidy = (): void => current?.tidy(exists, cacheBytes(), clock.now())
-  /** One confirmation can release the scans of many callers. Run in one turn of the event loop, they would delay heartbeats. */
+  /**
+   * Gives each key scan its own turn of the event loop. One confirmation of leadership can unblock the scans of many callers,
+   * which together would delay heartbeats.
+   */
   const awaitScanTick = (): Promise<void> => {
     scans = scans.then(() => setImmediate())
     return scans
@@ -44,7 +49,7 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
   return {
     'cache.batch': async (batch, { namespace, deadlineMs }) => {
       const term = deps.term()
-      // A new cluster reaches its level within moments. If it stays below, the response says so.
+      // A new cluster reaches the required feature level within moments. If it does not, every result is null.
       if (!isOn()) await levelReached(store, [{ what: 'cache', level: cacheLevel }], clock, { deadlineMs }).catch(() => undefined)
       // A deposed leader would serve values that its successor has replaced, and would acknowledge deletes in vain.
       await deps.linearizable(Math.min(deadlineMs, deps.leaderWaitMs))

@@ -1,5 +1,7 @@
 /**
- * cache: an app's side of the shared cache, and the entry `skein/cache`. It is a preview; see docs/reference/stability.md.
+ * cache: the entry point `skein/cache`, a cache that all processes of an app share. Entries are kept in the leader's memory and
+ * not in the Raft log, so any of them may be evicted, and a new leader starts empty. It is a preview; see
+ * docs/reference/stability.md.
  * @module
  */
 export { createCache } from './cache.js'

@@ -1,4 +1,7 @@
-/** Checks an app's arguments. One invalid operation would otherwise fail the whole batch that it travels in. Pure. */
+/**
+ * Validates the arguments of cache calls in the app's process. Calls are sent in batches, and one invalid operation would
+ * otherwise fail its whole batch. Pure.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import { packData } from '../../base/wire/app-data.js'

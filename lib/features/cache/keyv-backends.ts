@@ -1,4 +1,6 @@
-/** The two places in which `skein/keyv` keeps entries. */
+/**
+ * The two storage backends of the Keyv adapter `skein/keyv`: the leader's in-memory cache, and the durable key-value store `kv`.
+ */
 
 import { batchError, isSkeinError, SkeinError } from '../../base/errors.js'
 import { packData, unpackData } from '../../base/wire/app-data.js'
@@ -19,7 +21,7 @@ export interface KeyvEntry<Value = unknown> {
 export interface KeyvBackend {
   get(key: string): Promise<unknown>
   getMany(keys: readonly string[]): Promise<unknown[]>
-  /** False if the old value was only deleted. */
+  /** Resolves with false if the old value was deleted but no new one was stored. */
   set(entry: KeyvEntry): Promise<boolean>
   setMany(entries: readonly KeyvEntry[]): Promise<boolean[]>
   delete(key: string): Promise<boolean>
@@ -39,7 +41,7 @@ interface PartLimits {
 const cachePart = { items: 5_000, bytes: 8 * 1024 * 1024 }
 const readPart = { items: 100 }
 const transactionPart = { items: transactionItemsMax, bytes: transactionBytesMax }
-/** More than a write adds to a transaction besides its key and value. */
+/** An upper bound on what a write adds to a transaction besides its key and value. */
 const writeOverheadBytes = 64
 
 export function cacheBackend(cache: Cache, call: CacheCall): KeyvBackend {
@@ -196,8 +198,8 @@ interface OpenWrites {
 }
 
 /**
- * A delete reads first, and a batch takes several calls, so either could undo a later write or miss an earlier one. Single writes
- * of one kind do not wait for each other.
+ * Returns a function that orders this process's writes to the same key. A delete reads first, and a batch takes several calls, so
+ * either could otherwise undo a later write or miss an earlier one. Single writes of the same kind do not wait for each other.
  */
 function writeOrder(): <T>(keys: readonly string[], kind: OpenWrites['kind'], write: () => Promise<T>) => Promise<T> {
   const open = new Map<string, OpenWrites>()

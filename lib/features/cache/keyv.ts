@@ -119,7 +119,7 @@ function storeOver(backend: KeyvBackend, usualTtlMs: number | undefined, slot: R
   const keyOf = (key: string): string => prefix() + (isPlain(key) ? `=${key}` : digestOf(key))
   const unwrap = (key: string, stored: unknown) => (isPlain(key) ? stored : (stored as [string, unknown] | undefined)?.[1])
   const entryOf = (key: string, value: unknown, input: number | undefined): KeyvEntry & { readonly isExpired?: true } => {
-    // Keyv 5 passes on text, such as a variable of the environment, and does not enforce it.
+    // Keyv 5 passes on a TTL that is a string, such as an environment variable, and does not enforce it.
     const ttlMs = Number(input) || usualTtlMs
     if (input && Number.isNaN(Number(input))) throw invalidOption('ttl', 'keyvStore: ttl: expected milliseconds', input)
     if (ttlMs !== undefined && ttlMs < 0) return { key: keyOf(key), value: undefined, ttlMs: undefined, isExpired: true }
@@ -163,7 +163,7 @@ function storeOver(backend: KeyvBackend, usualTtlMs: number | undefined, slot: R
   return store
 }
 
-/** Keyv passes a numeric key on as it is, if it adds no prefix. */
+/** True if the key can be stored unhashed. It may be a number, which Keyv passes on unchanged if it adds no prefix. */
 function isPlain(key: string): boolean {
   return String(key).isWellFormed() && Buffer.byteLength(String(key)) <= plainKeyBytesMax
 }

@@ -1,4 +1,10 @@
-/** Runs the batches of one namespace. Pure. */
+/**
+ * Applies one namespace's batches of cache operations on the leader. Pure.
+ *
+ * A ticket is a placeholder that `reserve` stores on a miss; `fill` stores the loaded value only if the ticket is still there. A
+ * pass is a single-use, expiring token that comes with each response. A `set` needs one, so that a delayed or duplicated request
+ * cannot write.
+ */
 
 import {
   batchBytes,

@@ -1,4 +1,4 @@
-/** All that one leader has cached, within one limit. Pure. */
+/** The leader's whole cache for one Raft term: a cache for each namespace, all sharing one memory limit. Pure. */
 
 import { fairCap } from '../../base/fair-cap.js'
 import type { CacheBatch, CacheResponse } from '../../model/apps/cache.js'
@@ -6,7 +6,10 @@ import { inNamespace, type NamespaceRef } from '../../model/tenants/namespace.js
 import type { CacheUsage } from '../../protocol/contract/apps/cache.js'
 import { NamespaceCache } from './namespace-cache.js'
 
-/** A lowered limit is approached in steps of this size, because evicting millions of entries at once would cost an election. */
+/**
+ * A lowered limit is approached in steps of this size. Evicting millions of entries at once would block the leader long enough to
+ * cause an election.
+ */
 const shrinkBytes = 16 * 1024 * 1024
 /** The entries that one `tidy` examines. */
 const sweptMax = 20_000
@@ -58,7 +61,7 @@ export class TermCache {
     return Math.max(cacheBytes, this.#sizeBytes - shrinkBytes)
   }
 
-  /** Only the namespaces that use the most lose entries, and none that uses at most an equal share. */
+  /** Evicts from the namespaces that use the most memory. One that uses no more than an equal share loses nothing. */
   #trim(bytesMax: number): void {
     const caches = Array.from(this.#caches.values(), ({ cache }) => cache)
     const sizes = () => caches.map(({ entries }) => entries.sizeBytes)

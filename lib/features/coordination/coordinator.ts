@@ -1,4 +1,8 @@
-/** The locks and duties of one peer or client. Sets no timer and sends nothing until the app uses one of them. */
+/**
+ * Implements distributed locks and duties for one peer or client, and shuts them down in order. A duty is work that runs in one
+ * process at a time: a singleton, a cron job or an `onLeader` callback. Both are held under leases that this process keeps
+ * renewing. No timer is set and nothing is sent until the app uses one of them.
+ */
 
 import { setMaxListeners } from 'node:events'
 import { abortable, whenAborted } from '../../base/async/abort.js'
@@ -42,11 +46,11 @@ export class Coordinator {
   readonly #locks: OwnLocks
   readonly #warnings: OptionWarnings
   readonly #rejectionQueue: RejectionQueue
-  /** Includes withdrawn offers until they are released. */
+  /** One runner for each registered duty. A stopped one stays until its duty has been released. */
   readonly #runners = new Set<DutyRunner>()
   readonly #named = new Map<string, DutyRunner>()
   readonly #leaderWork = new Set<DutyRunner>()
-  /** The workers of queues. */
+  /** The queue workers: the function that finishes each one, mapped to its running handlers. */
   readonly #workers = new Map<(withinMs: number) => Promise<void>, HandlerGroup>()
   readonly #lockBodies = new HandlerGroup()
   readonly #jobsFinished = new AbortController()
@@ -202,7 +206,8 @@ export class Coordinator {
   }
 
   /**
-   * Lets jobs and cron runs finish. Then aborts all work and locks, waits for the work to settle and the locks to be released, then ends the leases. Never rejects. Idempotent.
+   * Lets queue jobs and cron runs finish. Then aborts all work and locks, waits for the work to settle and the locks to be
+   * released, and ends the leases. Never rejects. Idempotent.
    * @param quorumGone Aborts when too few managers remain to respond.
    * @param together The coordinators of the process's namespaces, which stop now too. Their work may hold this one's locks.
    */
@@ -224,7 +229,7 @@ export class Coordinator {
     const runners = [...this.#runners]
     const stop = (runner: DutyRunner) => runner.stop('this process is stopping')
     for (const runner of runners) if (runner.offer.wanted.kind !== 'schedule') void stop(runner)
-    // A run may need a lock, and may watch only the lock's signal.
+    // Cron runs finish before locks are aborted, because a run may need a lock, and may watch only the lock's signal.
     if (runs.length > 0) await Promise.all(runs)
     const released = Promise.all(runners.map(stop))
     const others = this.#locks.holdsAny ? together.filter((each) => each !== this) : []

@@ -1,3 +1,7 @@
+/**
+ * The dependencies of the lease code, supplied by the peer or client that holds the leases. A lease is a time-limited claim that
+ * the process keeps renewing, and that its locks and singletons depend on.
+ */
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
@@ -8,7 +12,7 @@ import type { LeaseRenewal, LeaseTerms } from './lease-renewal.js'
 export interface HolderDeps {
   readonly caller: ControlCaller
   readonly clock: Clock
-  /** With a thread: a clock that leaves out the app's blocks. */
+  /** Set if skein runs in a worker thread. This clock excludes the time during which the app blocks its event loop. */
   readonly callClock?: Clock
   readonly random: Random
   readonly logger: Pick<Logger, 'warn'>
@@ -20,7 +24,7 @@ export interface HolderDeps {
   readonly task?: string | undefined
   /** The namespace that `caller` acts in, if the app chose one. */
   readonly namespace?: string
-  /** Opens a lease that a thread keeps. Without this, leases are renewed on the caller's event loop. */
+  /** Opens a lease that a worker thread renews. Without this, leases are renewed on the caller's event loop. */
   openLease?(terms: LeaseTerms, namespace: string | undefined): Promise<LeaseRenewal>
   /** True within that thread. */
   readonly isInThread?: boolean

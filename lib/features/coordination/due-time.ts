@@ -1,4 +1,4 @@
-/** Finds the time of a schedule that is due. Pure. */
+/** Finds the most recent time at which a cron schedule was due. Pure. */
 import { nextCronMs } from '../../model/apps/cron.js'
 import type { Timetable } from '../../model/apps/lease.js'
 

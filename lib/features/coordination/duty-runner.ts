@@ -1,4 +1,10 @@
-/** Keeps one offer of work in the cluster's queue, and calls the work during this process's turns. */
+/**
+ * Runs one duty (a singleton, cron job or `onLeader` callback) in the app's process. Every process that offers the duty queues a
+ * claim for its name, and the cluster grants one claim at a time.
+ *
+ * The time during which this process holds the grant is its turn. The runner calls the app's function (the "work") during a turn,
+ * then releases the claim and queues again.
+ */
 
 import { abortable, whenAborted } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
@@ -28,7 +34,7 @@ export interface SingletonOffer {
   hold(runner: DutyRunner, claim: OwnClaim, grant: ClaimGrant): Promise<void>
 }
 
-/** `interrupted`: the work has returned, but may have seen its abort. */
+/** `interrupted`: the work returned, but may have returned early because it noticed an abort. */
 type Ending = 'returned' | 'interrupted' | { readonly error: unknown }
 
 /** How long a handover waits for aborted work to settle. Supervisors commonly kill a process 10 s after SIGTERM. */
@@ -90,7 +96,7 @@ export class DutyRunner {
     return this.#loop
   }
 
-  /** For a schedule: starts no further run, and stops once the run under way has had its time. Never rejects. */
+  /** For a schedule: starts no further run, and stops once the current run has finished or `withinMs` has passed. Never rejects. */
   async finish(withinMs: number): Promise<void> {
     if (this.#turn !== undefined) {
       const { claim, over } = this.#turn
@@ -101,7 +107,7 @@ export class DutyRunner {
     void this.stop('this process is stopping')
   }
 
-  /** An aborted run no longer succeeds by returning. */
+  /** Treats an abort as noticed by the work, so that an aborted run does not count as a success when it returns. */
   assumeAbortSeen(): void {
     this.#signal?.assumeSeen()
   }
@@ -143,7 +149,7 @@ export class DutyRunner {
     this.#signal = undefined
     const overdue = limit.end()
     if (isScheduled) unlisten()
-    // The app chose the limit so that a hung run holds nothing up.
+    // The next turn does not wait for work that timed out. The app set the timeout so that a hung run blocks nothing.
     if (overdue !== undefined) this.#work = Promise.resolve()
     const result = overdue === undefined ? outcome : { error: overdue }
     const end = { ticket: claim.ticket, fence }
@@ -156,7 +162,7 @@ export class DutyRunner {
       if (!isRecorded || !claim.lease.isLive()) this.#work = reportLate()
       return 0
     }
-    // The release records an interrupted run.
+    // Nothing is reported here, because releasing the claim records the run as interrupted.
     if (result === 'stuck' || result === 'interrupted' || (claim.signal.aborted && overdue === undefined)) return 0
     if (result === 'returned') return await claim.lease.call('runs.end', end)
     own.abort(result.error)
@@ -183,7 +189,10 @@ export class DutyRunner {
     }
   }
 
-  /** @param aborted Not the work's own signal, on which a listener would count as the work's. */
+  /**
+   * Resolves with the outcome, or with `stuck` if the work still runs `settleMs` after an abort, or is waiting for its own stop.
+   * @param aborted Must not be the signal that the work received. A listener on that one counts as the work noticing the abort.
+   */
   #unlessStuck(ended: Promise<Ending>, aborted: AbortSignal): Promise<Ending | 'stuck'> {
     const result = deferred<Ending | 'stuck'>()
     void ended.then(result.resolve)
@@ -269,7 +278,10 @@ export class DutyRunner {
   }
 }
 
-/** The turn of a singleton or of leader work: one call. Work that returns keeps the turn, so no other peer repeats it. */
+/**
+ * Implements a turn of a singleton or `onLeader` callback, which is one call. Work that returns keeps the turn, so that no other
+ * peer repeats it.
+ */
 export function holdForWork(work: (turn: Turn) => unknown): SingletonOffer['hold'] {
   return async (runner, claim, { fence }) => {
     const ended = deferred()

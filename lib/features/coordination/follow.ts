@@ -1,4 +1,4 @@
-/** Reads a stream of the leader across elections and broken links. */
+/** Reads a streaming RPC from the leader, and reconnects after elections and broken connections. */
 import { whenAborted } from '../../base/async/abort.js'
 import { backoffMs } from '../../base/backoff.js'
 import { pause } from '../../base/pause.js'
@@ -6,7 +6,10 @@ import { retryClassOf } from '../../base/retry.js'
 import { queueMarkMs } from '../../protocol/contract/apps/queues.js'
 import type { HolderDeps } from './deps.js'
 
-/** A stream through a paused manager stays open, but delivers not even marks. */
+/**
+ * A stream counts as dead after this long without an item. One that passes through a paused manager stays open, but does not even
+ * deliver the periodic heartbeats ("marks").
+ */
 const silenceMs = 2.5 * queueMarkMs
 
 /**

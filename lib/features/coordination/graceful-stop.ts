@@ -1,6 +1,7 @@
 /**
- * The one rule by which jobs and cron runs stop. Their owner starts no more work, and tells the cluster. The managers then keep a
- * quorum while the work gets its time, and a kill costs the work no attempt. The owner aborts whatever is left.
+ * The graceful shutdown that queue jobs and cron runs share, in the app's process. The caller starts no more work, and the stop
+ * is announced to the cluster. The managers then keep a quorum during the grace period, and a kill does not count as a failed
+ * attempt. The caller aborts whatever is still running afterwards.
  */
 import { abortable } from '../../base/async/abort.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
@@ -8,7 +9,7 @@ import type { HeldLease } from './held-lease.js'
 
 export interface RunningWork {
   readonly lease: HeldLease
-  /** A worker's id, or a schedule's ticket. */
+  /** The id of a queue worker, or of the claim under which a schedule runs. */
   readonly work: string
 }
 
@@ -21,7 +22,10 @@ export class GracefulStop {
     this.#clock = clock
   }
 
-  /** Resolves when the work has finished, or has had its time. Of several calls, the earliest limit ends all. Never rejects. */
+  /**
+   * Resolves when the work has finished or `withinMs` has passed. If there are several calls, the earliest timeout ends them all.
+   * Never rejects.
+   */
   async wait(running: readonly RunningWork[], finished: Promise<unknown>, withinMs: number): Promise<void> {
     if (!this.#isAnnounced) for (const each of running) void announce(each)
     this.#isAnnounced = true
@@ -32,6 +36,6 @@ export class GracefulStop {
 }
 
 async function announce({ lease, work }: RunningWork): Promise<void> {
-  // Without an announcement, a kill counts as a crash.
+  // Without an announcement, a kill counts as a crash. `hasHandBack` is true if the cluster supports announcements.
   if (lease.hasHandBack) await lease.call('leases.announceStop', { lease: lease.id, work }).catch(() => undefined)
 }

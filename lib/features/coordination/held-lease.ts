@@ -1,4 +1,7 @@
-/** The holder's side of a lease: its claims, and the writes that are made under it. */
+/**
+ * A lease as the app's process holds it: passes grants to its claims, and retries writes while the lease lasts. A claim is a
+ * request for a lock, singleton or schedule, and its ticket is its id. All claims are lost when the lease ends.
+ */
 
 import { setMaxListeners } from 'node:events'
 import { abortable } from '../../base/async/abort.js'
@@ -72,7 +75,7 @@ export class HeldLease {
     return this.#upkeep.ttlMs
   }
 
-  /** See `LeaseResponse`. */
+  /** True if the cluster supports handing work back, which includes announcing a graceful stop. See `LeaseResponse`. */
   get hasHandBack(): boolean {
     return this.#upkeep.renewal.hasHandBack === true
   }
@@ -84,7 +87,10 @@ export class HeldLease {
 
   readonly follow: LeaseRenewal['follow'] = (...request) => this.#upkeep.follow(...request)
 
-  /** Keeps `mayHaveKeys` true from now until a renewal after the write says otherwise. */
+  /**
+   * Runs a write of ephemeral keys. `mayHaveKeys` then stays true until a renewal sent after the write reports that the lease has
+   * none.
+   */
   async writeKeys<T>(write: () => Promise<T>): Promise<T> {
     this.#keyWrites++
     try {
@@ -150,7 +156,10 @@ export class HeldLease {
     return abortable(response, this.signal, method) as Promise<MethodResult<M>>
   }
 
-  /** Never rejects. If the cluster refuses, the whole lease is given up, because renewals would keep the claim for ever. */
+  /**
+   * Releases a claim. Never rejects. If the cluster refuses, the whole lease is given up, because renewals would keep the claim
+   * for ever.
+   */
   async drop(ticket: string): Promise<void> {
     if (this.isLive()) await this.call('claims.drop', { ticket }).catch(() => this.#lose('a release was refused'))
   }

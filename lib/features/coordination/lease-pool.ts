@@ -1,4 +1,7 @@
-/** The leases of one process. Claims with the same lease time share a lease, which opens on first use and closes when idle. */
+/**
+ * The leases of one process. Claims (requests for a lock, singleton or schedule) with the same lease duration share a lease,
+ * which opens on first use and closes when idle.
+ */
 import { setMaxListeners } from 'node:events'
 import { Semaphore } from '../../base/async/semaphore.js'
 import type { HolderDeps } from './deps.js'

@@ -1,4 +1,7 @@
-/** What a peer or client lends to `skein/queue`, which is a separate entry and gets only the public object. */
+/**
+ * Gives `skein/queue` and `skein/cache` access to the leases and connection of a peer or client. They are separate entry points
+ * that receive only the public object, so the provider is attached to it under a symbol.
+ */
 import type { HandlerGroup } from '../../base/async/handler-group.js'
 import type { Coordination } from '../../protocol/contract/apps/leases.js'
 import type { HolderDeps } from './deps.js'
@@ -14,7 +17,8 @@ export interface LeaseProvider {
   /** @param pin While this returns true, the lease stays open. */
   readonly lease: (terms: LeaseTerms, pin: (lease: HeldLease) => boolean) => Promise<HeldLease>
   /**
-   * A stop calls `finish` first, while locks and leases still hold. Returns a function that withdraws it.
+   * Registers a queue worker for graceful shutdown, which calls `finish` first, while locks and leases are still valid. Returns a
+   * function that unregisters it.
    * @throws {SkeinError} ERR_SKEIN_STOPPED
    */
   enlist(label: string, finish: (withinMs: number) => Promise<void>, handlers: HandlerGroup): () => void

@@ -1,11 +1,14 @@
-/** What keeps one lease alive. It runs beside the app, or in the thread of a peer or client. */
+/**
+ * The interface of the code that keeps renewing one lease with the leader. A process holds its locks, singletons and jobs under
+ * such a lease. The renewer runs on the app's event loop, or in a worker thread with `thread: true`.
+ */
 import { SkeinError } from '../../base/errors.js'
 import type { ClaimGrant } from '../../protocol/contract/apps/leases.js'
 import type { MethodParams, MethodResult, StreamMethod } from '../../protocol/contract/control.js'
 
 export interface LeaseTerms {
   readonly ttlMs: number
-  /** True for a default. The leader lengthens it if the cluster's elections are slow. */
+  /** True if `ttlMs` is a default and not the app's choice. The leader then lengthens it if the cluster's elections are slow. */
   readonly mayExtend: boolean
 }
 
@@ -17,7 +20,7 @@ export interface Renewal {
   readonly wallOffsetMs: number
   /** When the renewal was sent, if its response said that the lease has no keys. Otherwise minus infinity. */
   readonly keylessMs: number
-  /** See `LeaseResponse`. */
+  /** Set if the cluster supports handing work back, which includes announcing a graceful stop. See `LeaseResponse`. */
   readonly hasHandBack?: true
 }
 
@@ -34,7 +37,7 @@ export interface LeaseRenewal {
   readonly signal: AbortSignal
   readonly renewal: Renewal
   start(listener: LeaseRenewalListener): void
-  /** Ends the lease first, if the leader may have ended it. */
+  /** If the lease may have expired on the leader, this ends it locally and returns false. */
   isLive(): boolean
   /**
    * Reads a stream of the leader across elections, until the lease ends or `signal` aborts. With a thread, `isLive` passes the

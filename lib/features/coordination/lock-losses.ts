@@ -1,6 +1,7 @@
 /**
- * The lost locks whose abort the app may have noticed. Work may watch a lock's signal instead of its own, and return halfway.
- * Nothing tells which work took a lock, so the order of events decides.
+ * Tracks the lost locks whose abort the app may have noticed. A job or cron run may watch a lock's signal instead of its own and
+ * return early, which must not count as a success. It is not known which work took which lock, so that is inferred from the order
+ * of events.
  */
 export class LockLosses {
   /** Counts the grants and the losses. */
@@ -9,7 +10,7 @@ export class LockLosses {
   /** Of the lost locks, the one that was granted last. */
   #newest: { readonly grantedAt: number; readonly reason: unknown } | undefined
 
-  /** Work takes a mark before it starts. */
+  /** The current position in the sequence of events. Call it before work starts, and pass the result to the queries below. */
   mark(): number {
     return this.#events
   }
@@ -27,7 +28,7 @@ export class LockLosses {
     return this.#lastLossAt > mark
   }
 
-  /** Why a lock was lost that the work may have taken itself. */
+  /** If a lock that was granted after `mark` has been lost, returns the reason. The work may have taken that lock itself. */
   ofLockTakenSince(mark: number): unknown {
     return this.#newest !== undefined && this.#newest.grantedAt > mark ? this.#newest.reason : undefined
   }

@@ -1,4 +1,7 @@
-/** Acquires one lock. */
+/**
+ * Acquires one distributed lock, in the app's process. It queues a claim for the lock's name under one of the process's leases,
+ * and waits for the leader to grant it. A timeout reports whether the lock was held or the cluster did not respond.
+ */
 
 import { abortable, whenAborted } from '../../base/async/abort.js'
 import { timerMaxMs } from '../../base/clock.js'
@@ -62,7 +65,8 @@ export async function acquireLock(
       givenUp.signal.throwIfAborted()
       awaitResponse()
       claim = new OwnClaim(await abortable(pool.getInOrder(terms), givenUp.signal, label), makeId(random))
-      // A call without a time limit waits out a burst. If the cluster is silent meanwhile, the end of the lease ends the wait.
+      // Without a time limit, time spent queued behind this process's other requests does not count towards the response timeout.
+      // If the cluster is unresponsive meanwhile, the lease's expiry ends the wait.
       const isPatient = claim.lease.isCrowded && waitMs === Number.POSITIVE_INFINITY
       if (isPatient) cancelTimer?.()
       const pending = claim.request({ name, kind: 'lock', ifFree: clock.now() >= endMs }, isPatient ? awaitResponse : undefined)
@@ -116,7 +120,7 @@ function explained(label: string, waitMs: number, responseTimeoutMs: number, err
   return new SkeinError(error.code, `${label}: ${error.message}`, error.detail, { cause: error })
 }
 
-/** The rejections of a claim name the lock already. Those of its lease, and of the call, do not. */
+/** True if the error's message already names the lock. Rejections of a claim do; errors of the lease or the call do not. */
 function namesLock(error: unknown, label: string): boolean {
   if (isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) return error.detail.subject === label
   if (isSkeinError(error, 'ERR_SKEIN_TOO_LARGE')) return error.detail.what === 'claims'

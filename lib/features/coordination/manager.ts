@@ -4,7 +4,7 @@ import { leaseHandlers } from './leader/handlers.js'
 import { LeaseController } from './leader/lease-controller.js'
 import { dutyProblems } from './leader/problems.js'
 
-/** The leases behind an app's locks, duties and schedules. */
+/** The manager side of the leases under which apps hold locks, singletons and cron jobs. */
 export function coordinationManager(deps: FeatureDeps) {
   const leases = termSlot<LeaseController>(deps)
   return managerFeature({

@@ -1,5 +1,5 @@
 /**
- * skein/node-cron: lets node-cron's `distributed: true` run each time of a task in only one process of the cluster.
+ * skein/node-cron: makes node-cron's `distributed: true` run each scheduled execution in only one process of the cluster.
  * @module
  */
 

@@ -1,4 +1,7 @@
-/** One claim of this process, from asking until release. */
+/**
+ * One claim of this process, from its request to its release. A claim is a place in the cluster's queue for a lock or a duty (a
+ * singleton, cron job or leader callback). Its ticket is its id, and it lasts no longer than its lease.
+ */
 
 import { deferred } from '../../base/async/deferred.js'
 import type { ClaimRequest } from '../../model/apps/lease.js'
@@ -18,7 +21,7 @@ export class OwnClaim implements ClaimListener {
   isRunRequested = false
   onRunRequested: (() => void) | undefined
   readonly #ended = new AbortController()
-  /** Created on first use, because locks never yield. */
+  /** Created on first use, because the holder of a lock is never asked to hand it over. */
   #yielding: AbortController | undefined
   #shouldYield = false
   readonly #grant = deferred<ClaimGrant | undefined>()

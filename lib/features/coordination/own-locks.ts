@@ -35,7 +35,7 @@ export class OwnLocks {
     return () => this.#waits.delete(wait)
   }
 
-  /** Returns the signal for the app. */
+  /** Records a granted lock, and returns the abort signal that the app receives with it. */
   holds(name: string, claim: OwnClaim): AbortSignal {
     const over = deferred()
     this.#held.set(claim, { name, over: over.promise })

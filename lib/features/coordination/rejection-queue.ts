@@ -1,4 +1,7 @@
-/** Lets the offers that the cluster has refused try again one at a time. Each attempt costs the managers a log entry. */
+/**
+ * Retries a process's singletons and cron jobs whose registration the cluster has rejected, one at a time and with backoff. Each
+ * attempt costs the managers a Raft log entry.
+ */
 import { abortable } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
@@ -10,7 +13,7 @@ const delay = { firstMs: 1_000, maxMs: 30_000 }
 export class RejectionQueue {
   readonly #deps: Pick<HolderDeps, 'clock' | 'random'>
   #last: Promise<void> = Promise.resolve()
-  /** Attempts in a row that were refused again. Undefined after an accepted attempt, which the next follows at once. */
+  /** The number of consecutive rejected retries. Undefined after an accepted attempt, so that the next one starts without delay. */
   #rejections: number | undefined = 0
 
   constructor(deps: Pick<HolderDeps, 'clock' | 'random'>) {

@@ -1,4 +1,9 @@
-/** Opens a lease, renews it, receives its grants, and gives it up before the leader can end it. */
+/**
+ * Opens a lease and keeps renewing it with the leader. A process holds its locks, singletons and jobs under this lease, and
+ * receives grants (notices that it now holds a lock or singleton) over the lease's stream.
+ * If renewals fail, the process gives the lease up before the leader can expire it, so that its work is aborted before another
+ * process takes over.
+ */
 import { setMaxListeners } from 'node:events'
 import { whenAborted } from '../../base/async/abort.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
@@ -15,15 +20,15 @@ import { type LeaseRenewal, type LeaseRenewalListener, type LeaseTerms, leaseLos
 const openDeadlineMs = 10_000
 /** An election can make one attempt outlast a short lease. If that keeps happening, the cluster is too slow for the lease. */
 const opensMax = 3
-/** The holder trusts this part of the lease. The rest allows for clock drift and late timers. */
+/** The holder relies on the lease for this fraction of its duration. The rest allows for clock drift and late timers. */
 const trustedPart = 0.9
-/** Renewals also reveal a stream that went silent, so even a long lease renews this often. */
+/** Renewals also detect a stalled stream, so even a long lease is renewed this often. */
 const renewEveryMsMax = 2_000
 /** Limits the rate of attempts while a stream fails as soon as it opens. */
 const followAgainMs = 100
 const busyAgainMs = 50
 export const callDeadlineMs = 5_000
-/** Limits the rate of attempts to report the end while they fail at once. */
+/** The delay between attempts to tell the leader that the lease is closed. */
 const closeAgainMs = 200
 
 interface Stream {
@@ -65,7 +70,10 @@ class Renewer implements LeaseRenewal {
   /** When the last successful renewal was sent. The leader counts from its arrival, which is later. */
   #renewedMs: number
   #stream: Stream | undefined
-  /** The streams of `follow`. The renewals notice a new leader long before these have been silent for their limit. */
+  /**
+   * The streams opened by `follow`. They are reopened with the grant stream, because renewals detect a new leader long before
+   * their own idle timeout does.
+   */
   readonly #followers = new Set<AbortController>()
   #cancelExpiry: (() => void) | undefined
   #cancelRenewals: (() => void) | undefined
@@ -134,7 +142,11 @@ class Renewer implements LeaseRenewal {
     return this.#closed ?? Promise.resolve()
   }
 
-  /** After a connection broke, the leader may take this process for dead. Renews at once, or gives up. See `deathGraceMs`. */
+  /**
+   * After a connection breaks, the leader may conclude that this process has died, and end the lease after `deathGraceMs`. So
+   * this renews at once, and gives the lease up after half that time if no renewal has succeeded and the managers refuse
+   * connections.
+   */
   async connectionBroke(): Promise<void> {
     const { clock, detour, isRefused } = this.#deps
     const brokeMs = clock.now()
@@ -148,7 +160,10 @@ class Renewer implements LeaseRenewal {
     if (isInDoubt() && ((await wasRefused) || (await isRefused?.())) && isInDoubt()) this.#lose('the managers refuse connections')
   }
 
-  /** Repeats the call through an outage. The next leader would otherwise grant names to this lease for its full time. */
+  /**
+   * Tells the leader that the lease is closed, retrying through an outage. The next leader would otherwise keep granting locks
+   * and duties to this lease until it expires.
+   */
   async #reportEnd(): Promise<void> {
     const { caller, clock, random } = this.#deps
     const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
@@ -196,7 +211,11 @@ class Renewer implements LeaseRenewal {
     }
   }
 
-  /** A stream through a paused manager stays open but delivers nothing. A stream that is only behind is kept. */
+  /**
+   * Reopens the grant stream if it is missing or stuck: one through a paused manager stays open but delivers nothing. A stream
+   * that only lags is kept.
+   * @param sent How many grants the leader has sent, or null if it has no stream for this lease.
+   */
   #checkStream(sent: number | null): void {
     const stream = this.#stream
     const isStuck = stream !== undefined && stream.received < stream.expected && stream.received === stream.receivedBefore

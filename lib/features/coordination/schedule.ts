@@ -1,4 +1,7 @@
-/** The turn of a schedule's holder: waits for each time, records the start in the log, and only then calls the work. */
+/**
+ * The loop of a cron job, in the one process that currently holds it (has the "turn"). It waits for each scheduled time, records
+ * the start in the Raft log, and only then calls the app's function. Times follow the leader's wall clock.
+ */
 
 import { whenAborted } from '../../base/async/abort.js'
 import { pause } from '../../base/pause.js'
@@ -12,7 +15,7 @@ import type { SingletonOffer } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
 import { SkippedTimeTracker } from './skipped-times.js'
 
-/** Under `missed: 'skip'` a time still starts this late, which covers an election, the end of a lease, or a restart. */
+/** With `missed: 'skip'`, a run may still start this late, which covers an election, a lease's expiry or a restart. */
 const lateMsMax = 60_000
 /** The wall clock can be corrected during a long wait. */
 const checkIntervalMs = 5_000

@@ -1,4 +1,7 @@
-/** Logs and records the times of a schedule that pass without a run, during one turn of its holder. */
+/**
+ * Logs the scheduled times of a cron job that pass without a run, and records them in the cluster. Used by the process that
+ * currently holds the job. The reason is `busy` if the previous run was still going, and `absent` otherwise.
+ */
 import { nextCronMs } from '../../model/apps/cron.js'
 import { type SkippedRange, skipReasons, type Timetable } from '../../model/apps/lease.js'
 import { latestTime } from './due-time.js'
@@ -40,7 +43,10 @@ export class SkippedTimeTracker {
     }
   }
 
-  /** Call when a time comes during a run. Under `run-once` the latest time is not skipped, but waits. Never rejects. */
+  /**
+   * Call when a scheduled time arrives during a run. With `missed: 'run-once'`, the latest time is deferred instead of skipped.
+   * Never rejects.
+   */
   async duringRun(nowMs: number): Promise<void> {
     const dueMs = latestTime(this.#timetable, this.#settledMs, nowMs)
     if (dueMs === undefined) return

@@ -1,4 +1,8 @@
-/** The signal of one attempt, run or lock. It knows whether the work may have seen the abort, and so may have returned before it was done. */
+/**
+ * The AbortSignal that the app receives with a queue job, a cron or singleton run, or a lock. It tracks whether the app may have
+ * noticed the abort, through a listener or by reading the signal. If so, the app may have returned early, and a normal return
+ * does not prove success.
+ */
 import { getEventListeners } from 'node:events'
 import { leaseCheckedSignal } from './own-claim.js'
 
@@ -10,7 +14,7 @@ export class WorkSignal {
   #isSeen = false
 
   /**
-   * @param check As for `leaseCheckedSignal`.
+   * @param check Called whenever the signal is read. It aborts the signal if the lease has expired.
    * @param onSeen Called when `isSeen` becomes true.
    */
   constructor(check: () => void, onSeen?: () => void) {
@@ -31,7 +35,7 @@ export class WorkSignal {
     return this.#isSeen
   }
 
-  /** The work may learn of the abort in another way. */
+  /** Treats the abort, if there was one, as noticed. Use it when the app may have learnt of it in another way. */
   assumeSeen(): void {
     if (this.#isAborted) this.#see()
   }

@@ -25,13 +25,13 @@ export interface ContextSource {
 export interface BuildContext {
   /** The Dockerfile's path in the archive. */
   readonly dockerfile: string
-  /** The registries of the base images. The building node receives only the logins for these. */
+  /** The registries of the base images. The building node receives only the credentials for these. */
   readonly registries: readonly string[]
   /** The tar archive, read from disk as it is consumed. */
   readonly pieces: AsyncIterable<Uint8Array>
 }
 
-/** The Dockerfile may be inline, ignored or outside the context, so it always travels under this name. */
+/** The Dockerfile may be inline, ignored or outside the context, so it is always packed under this name. */
 const packedDockerfile = '.dockerfile.skein'
 /** Larger pieces would hold up other calls on a slow link. Smaller pieces cost more round trips. */
 const pieceBytes = 256 * 1024

@@ -1,10 +1,13 @@
-/** Checks a login with its registry before the login is stored. */
+/**
+ * Verifies registry credentials on the leader before they are stored. If the leader cannot reach the registry itself, it asks a
+ * node's Docker engine to try.
+ */
 
 import type { NodeEngines } from '../../control/manager/engines/engines.js'
 import type { Credentials } from '../../model/data/image.js'
 import { isInsecure } from './pin-image.js'
 
-/** For each of the two attempts. */
+/** The timeout of each of the two attempts. */
 const checkMs = 6_000
 const shareOfDeadline = 0.4
 
@@ -21,10 +24,11 @@ export async function checkLogin(
     client.checkLogin(registry, { credentials, signal, isInsecure: await isInsecure(engines, registry) }),
   )
   if (rejection?.type !== 'unreachable') return rejection
-  // An engine may know the registry's authority, or a proxy. A worker gets the password only if the registry is there but not trusted.
+  // An engine may have the registry's CA certificate, or a proxy. A worker receives the password only if the registry is
+  // reachable but its certificate is not trusted.
   const node = engines.nodes().find(({ role }) => role === 'manager' || rejection.isUntrusted)
   if (node === undefined) return rejection
-  // A node that cannot be asked adds nothing to the leader's own reason.
+  // If the node cannot be asked, the leader's own error is reported.
   const second = await engines.call(node.id, 'checkLogin', { registry, credentials }, withinMs).catch(() => rejection)
   return second?.type === 'unreachable' ? rejection : (second ?? undefined)
 }

@@ -1,4 +1,7 @@
-/** Decides what a tag is pinned to, from the responses of the registry and the engines. Pure. */
+/**
+ * Decides which exact image a tag is pinned to at deploy, from the responses of the registry and of the nodes' Docker engines. A
+ * pin is either a registry digest (`image@sha256:...`), or a `localImage` with the image id on each node. Pure.
+ */
 
 import { canonicalImage, type LocalImage, readImage } from '../../model/data/image.js'
 import type { TaskTemplate } from '../../model/spec/service.js'
@@ -19,12 +22,12 @@ export function isHomemade(nodeImages: ImagesByNode): boolean {
   return local.some(({ id }) => id !== undefined) && local.every(({ digest }) => digest === undefined)
 }
 
-/** The digests that an engine would report also for an image that no registry has ever seen. */
+/** The digests that do not prove that an image came from a registry, because the engine would report one for a local build too. */
 export function unprovenDigests(nodeImages: ImagesByNode): readonly string[] {
   return [...new Set([...nodeImages.values()].flatMap((local) => (isUnproven(local) && local.digest) || []))]
 }
 
-/** The registry's digest that all holders have under the tag. */
+/** The tag's registry digest, if all engines that have the image agree on it. */
 export function sharedDigest(responses: readonly EngineCalls['findImage'][1][]): string | undefined {
   const digests = new Set(responses.flatMap(({ id, digest }) => (id === undefined ? [] : [digest])))
   return digests.size === 1 ? [...digests][0] : undefined
@@ -37,8 +40,9 @@ export interface DeployedDigest {
 }
 
 /**
- * The unproven digests of images that were created after the deploy. Such an image is no stale copy of the tag, so it counts as a
- * build while the registry cannot tell. The time of tagging would not do, because skein's own marks renew that time.
+ * The unproven digests of images that were created after the deploy. Such an image cannot be a stale pull of the tag, so it
+ * counts as a local build while the registry cannot confirm that. The time of tagging is not used, because skein's own tags
+ * update it.
  */
 export function rebuiltDigests(nodeImages: ImagesByNode, { digest, atMs }: DeployedDigest): readonly string[] {
   return unprovenDigests(
@@ -103,7 +107,10 @@ export function choosePin(
   return { image, localImage: { name: image, ids } }
 }
 
-/** For images on nodes that cannot run the service. Their copies must not replace the local image of a node that is away. */
+/**
+ * Filters the images found on nodes that cannot run the service, keeping only the nodes in its current pin. Images on other nodes
+ * must not replace the local image of a node that is down.
+ */
 export function withoutStandIns(image: string, nodeImages: ImagesByNode, { localImage }: PinnedImageFields = {}): ImagesByNode {
   if (localImage?.name !== image) return nodeImages
   return new Map([...nodeImages].filter(([node]) => Object.hasOwn(localImage.ids, node)))

@@ -1,4 +1,7 @@
-/** The public `images` and `registries`. */
+/**
+ * The client side of `cluster.images` and `cluster.registries`. A build runs on a node: the client uploads the context and reads
+ * the output. To pin an image is to resolve its tag to an exact image.
+ */
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { notifyListener } from '../../base/user-code.js'

@@ -1,4 +1,7 @@
-/** The RPC methods for images, builds and registries. A password leaves the managers only for a node that pulls or pushes. */
+/**
+ * The leader's RPC handlers for images, builds and registry credentials. Builds are relayed to a node's Docker engine. A password
+ * leaves the managers only for a node that pulls or pushes.
+ */
 
 import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
@@ -29,7 +32,7 @@ import { lastBuild } from './stored-pin.js'
 
 export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<keyof typeof imageMethods> {
   const { engines, store } = deps
-  /** A node knows a build by its scope and its id, so the id alone opens no other namespace's build. */
+  /** Prefixes the build id with the namespace's scope, so that knowing an id gives no access to another namespace's build. */
   const ofBuild = <Params extends { readonly build: string }>(params: Params, { namespace }: Visibility): Params => ({
     ...params,
     build: scopeOf(scopedIn(store.view(), namespace)) + params.build,

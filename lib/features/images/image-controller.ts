@@ -32,7 +32,10 @@ function neededImages(view: StoreView): readonly string[] {
   return [...needed].sort()
 }
 
-/** Sends the list of needed images to every engine. Each node then removes the other images that the cluster brought. */
+/**
+ * Garbage-collects images, from the leader. It sends the list of needed images to every node with a Docker engine, which then
+ * removes the other images that the cluster put there.
+ */
 export function imageController(deps: ControlDeps): Controller {
   const { store, engines } = deps
   /** The nodes that have nothing left to remove under the list `sent`. */

@@ -1,4 +1,8 @@
-/** Resolves the tag of a spec at deploy. Workers receive no credentials for this. */
+/**
+ * Pins a service's image at deploy: the leader resolves the tag to an exact image, so that the tasks do not change when the tag
+ * moves. The built-in registry comes first. Otherwise the external registry and the nodes' Docker engines are queried, and the
+ * result is a digest or a set of local image ids. Workers receive no registry credentials for this.
+ */
 
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
@@ -35,7 +39,10 @@ export type ImageDeps = Pick<ControlDeps, 'store' | 'engines' | 'openSecret' | '
 
 /** Bounds the calls per deploy and the size of a `localImage`. */
 const enginesQueriedMax = 64
-/** How long the registry may take, depending on what the cluster could offer instead. */
+/**
+ * The timeout for the registry, depending on the fallback that the cluster has: none, an image that was pulled earlier, or a
+ * locally built one.
+ */
 const registryMs = { nothing: 20_000, pulled: 5_000, homemade: 1_500 }
 /** The rest of a call's deadline is left for writing the spec. */
 const shareOfDeadline = 0.8
@@ -43,7 +50,8 @@ const shareOfDeadline = 0.8
 type PinCall = Pick<SpecWrite['context'], 'namespace' | 'deadlineMs' | 'acceptMissingImage'>
 
 /**
- * Returns the spec unpinned if the tag cannot be resolved and no pinned version runs. Its tasks then report the reason.
+ * Returns the spec with its image pinned. If the tag cannot be resolved and no pinned version is deployed, the spec stays
+ * unpinned, and its tasks report the reason.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION
  */
 export async function findImagePin(
@@ -57,13 +65,13 @@ export async function findImagePin(
   if (image === undefined) return { spec }
   const driver = driverOf(task)
   const can = abilitiesOf(driver, declarationsIn(store.view().nodes()))
-  // The image of a driver that declares nothing need not be in a registry.
+  // If the driver declares no abilities, its image need not be in a registry.
   if (!can.images || can.isAssumed) return { spec }
   const { registry } = parseImage(image)
   const stored = storedPin(store.view(), namespace, spec.task, engines.nodes(spec.placement?.constraints, driver))
   if (stored !== undefined && can.store) return { spec: { ...spec, task: stored } }
   if (stored !== undefined && can.remote) {
-    // A stranger's image of the same name on Docker Hub must not run in its place.
+    // A remote driver cannot use the built-in registry, and an unrelated Docker Hub image of the same name must not run instead.
     const { path, why } = ownImageViolation(spec)
     throw invalidSpecError(path, why, image)
   }
@@ -74,7 +82,7 @@ export async function findImagePin(
   const targets = (suitable.length > 0 ? suitable : engines.nodes([], driver, owner)).slice(0, enginesQueriedMax)
   const found = await engines.callAll(targets, 'findImage', { image, ...owner }, lookUpMs)
   const known = lastDeployed(store.view(), image, spec.name, namespace)
-  // A remote system may have its own way to the registry, which the leader lacks.
+  // A driver that runs tasks on a remote system may reach a registry that the leader cannot.
   const hasCopy = can.remote || known !== undefined || found.some(({ response }) => response.id !== undefined)
   const local = new Map(found.map(({ node, response }) => [node.name, response]))
   const withinMs = registryMs[isHomemade(local) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
@@ -116,7 +124,10 @@ export async function findImagePin(
   return { spec: pinned, warning }
 }
 
-/** As in Compose, an engine's own copy of the tag runs, even if the registry has a newer one. Without a copy the spec stays. */
+/**
+ * Pins the image that the engines already have under the tag, even if the registry has a newer one, as Compose does. If they have
+ * none, or disagree, the spec is returned unchanged.
+ */
 export async function findLocalPin(deps: ImageDeps, spec: ServiceSpec, { namespace }: PinCall): Promise<ServiceSpec> {
   const [{ engines, store }, { image }] = [deps, spec.task]
   if (image === undefined || isPinned(spec.task)) return spec
@@ -130,12 +141,16 @@ export async function findLocalPin(deps: ImageDeps, spec: ServiceSpec, { namespa
   const was = store.view().serviceByName(spec.name, namespace)?.spec.task
   const nodeImages = new Map(found.map(({ node, response }) => [node.name, response]))
   const needsProof = was?.image !== pinned && unprovenDigests(nodeImages).length > 0
-  // An image that was built here has a digest too in containerd's store. The usual look-up tells how to pin it.
+  // In containerd's image store, a locally built image has a digest too. Unless the registry confirms the digest, pinning is left
+  // to `findImagePin`.
   const proof = needsProof ? await queryRegistry(deps, namespace, pinned, nodes, registryMs.pulled) : undefined
   return needsProof && proof?.type !== 'found' ? spec : { ...spec, task: { ...spec.task, image: pinned } }
 }
 
-/** A stranger's image of the same name on Docker Hub must not replace an image that was built here. */
+/**
+ * Looks the tag up in the registry, unless the name has no registry host and the image was built locally. An unrelated Docker Hub
+ * image of the same name must not replace such a build.
+ */
 async function lookUpImage(
   image: string,
   local: ImagesByNode,
@@ -153,7 +168,10 @@ async function lookUpImage(
   return { nodeImages, response: proofs.find((proof) => proof?.type === 'unreachable') ?? (await lookUp(image)) }
 }
 
-/** Looks in the namespace's services, the latest first, and then in their earlier versions. The named service leads both parts. */
+/**
+ * The digest with which the tag was last deployed in the namespace. Current specs are searched before earlier versions. Within
+ * each, the named service comes first, then the most recently updated.
+ */
 function lastDeployed(view: StoreView, image: string, name: string, namespace: string): DeployedDigest | undefined {
   const services = [...view.servicesIn(namespace)].sort(
     (a, b) => Number(b.spec.name === name) - Number(a.spec.name === name) || b.updatedAtMs - a.updatedAtMs,
@@ -175,8 +193,10 @@ function lastDeployed(view: StoreView, image: string, name: string, namespace: s
 }
 
 /**
- * Prefers an engine, which knows the operator's certificates and proxies. Undefined if there is no way to ask yet.
- * @param nodes The next one is asked if an engine goes away or is slow. 'leader' for a driver that has no engine to wait for.
+ * Queries the registry, preferably through a Docker engine, which has the operator's certificates and proxy settings. Undefined
+ * if there is no way to ask yet.
+ * @param nodes The next one is asked if an engine fails or is slow. With 'leader', the leader queries directly, for a driver that
+ * has no engine.
  */
 async function queryRegistry(
   deps: ImageDeps,
@@ -216,7 +236,10 @@ async function queryRegistry(
   )
 }
 
-/** The leader does without TLS only where all engines that respond would do so too. */
+/**
+ * Whether the leader may reach the registry without TLS: only on loopback, or if every engine that responds treats it as
+ * insecure.
+ */
 export async function isInsecure(engines: NodeEngines, registry: string): Promise<boolean> {
   if (registry === dockerHub) return false
   if (isLoopbackRegistry(registry)) return true

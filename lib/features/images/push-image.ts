@@ -1,4 +1,7 @@
-/** Implements `images.push`: takes an image out of this host's engine, and sends what the cluster lacks. */
+/**
+ * Implements `images.push` in the client: exports an image from the local Docker engine, and uploads the layers that the
+ * cluster's built-in registry lacks.
+ */
 import { tmpdir } from 'node:os'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { ClientCalls } from '../../control/client/calls.js'

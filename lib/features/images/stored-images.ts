@@ -1,4 +1,7 @@
-/** The RPC methods of the built-in registry. */
+/**
+ * The leader's RPC handlers for the built-in registry. An image's configuration and layers are stored as blobs (content-addressed
+ * files on the nodes), and a tag points to the digest of the configuration.
+ */
 import { buffer } from 'node:stream/consumers'
 import { SkeinError } from '../../base/errors.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
@@ -91,7 +94,7 @@ function usersOf(view: StoreView, tag: ImageTag): readonly string[] {
   })
 }
 
-/** The images that services run under a name which has moved on or was removed, such as after a rollback. Pure. */
+/** The images that services still run although their tag now points elsewhere or was removed, such as after a rollback. Pure. */
 function earlierImages(view: StoreView, services: Iterable<Service>): readonly StoredImage[] {
   const tags = [...services].flatMap((service) => tagOf(service) ?? [])
   const earlier = tags.filter(({ name, digest, namespace }) => view.imageTag(name, namespace)?.digest !== digest)

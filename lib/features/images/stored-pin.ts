@@ -1,4 +1,7 @@
-/** Resolves a name in the built-in registry, which comes before every engine and outside registry. */
+/**
+ * Resolves an image name to a digest in the cluster's built-in registry ("pins" it). That registry takes precedence over the
+ * nodes' Docker engines and external registries.
+ */
 
 import type { SavedBuild } from '../../model/data/image-build.js'
 import { rejectPlatform, tagName } from '../../model/data/stored-image.js'
@@ -28,7 +31,10 @@ export function storedPin(
   return { ...task, localImage: { name, ids: {}, stored, platform } }
 }
 
-/** What the name stands for now, if all of it is at hand. A build that gives the same image need not be taken out of its engine. */
+/**
+ * The image that the tag points to now, if all its blobs are available. A build that produces the same image need not be exported
+ * from its engine.
+ */
 export function lastBuild(view: StoreView, namespace: string, name: string): SavedBuild | undefined {
   const digest = view.imageTag(tagName(name), namespace)?.digest
   const blobs = withLayers(view, digest === undefined ? [] : [digest], namespace)

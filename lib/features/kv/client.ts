@@ -1,4 +1,7 @@
-/** The public `kv` object. */
+/**
+ * The client side of `cluster.kv`, the replicated key-value store. Ephemeral keys are written under this process's lease, and are
+ * deleted when that lease ends.
+ */
 
 import { types } from 'node:util'
 import { nanoid } from 'nanoid'
@@ -136,7 +139,7 @@ export function kvOver(
   }
 }
 
-/** A put with a lifetime travels as a transaction. These checks come first, so that an error names the put's own option. */
+/** A put with a lifetime is sent as a transaction. These checks come first, so that an error names the put's own option. */
 function checkPutWithLifetime(
   name: string,
   { key, value, ifVersion }: MethodParams<'kv.put'>,

@@ -1,4 +1,7 @@
-/** The leader's side of puts that a client has sent together. */
+/**
+ * The leader's side of `kv.puts`, a batch of puts from one client. Small puts with consecutive request ids form a "run", which is
+ * submitted to Raft as a unit. Any other put is submitted alone.
+ */
 
 import type { CallContext } from '../../control/manager/api/handlers.js'
 import { requestIdIn } from '../../control/manager/api/visibility.js'
@@ -57,7 +60,7 @@ async function submitAlone(store: Store, [id, key, value]: Put, context: CallCon
     ...submissionOf(context),
     requestId: requestIdIn(store.view(), context.namespace, id),
     fingerprints: fingerprintsOf('kv.put', { key, value }),
-    // Aborting cannot undo a proposal, and Node warns of so many listeners.
+    // Aborting cannot undo a proposal, and one listener per put would trigger Node's MaxListenersExceededWarning.
     signal: undefined,
   })
   return version

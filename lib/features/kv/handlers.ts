@@ -23,8 +23,9 @@ type Transaction = MethodParams<'kv.transaction'>
 type Write = Transaction['writes'][number] & { readonly increment?: number }
 
 /**
- * A new leader answers reads before it has deleted the keys that ended during an outage, so reads skip keys that are this late.
- * With less, a read would often call a key absent that a condition still finds.
+ * Reads hide keys that expired more than this long ago, because a new leader serves reads before it has deleted the keys that
+ * expired during an outage. With a smaller margin, a read would often report a key as absent while a conditional write still
+ * finds it.
  */
 const overdueMs = 1_000
 
@@ -46,7 +47,7 @@ export function kvHandlers(store: Store, writer: CommandWriter): Handlers<keyof 
   return {
     'kv.get': async ({ key, stale }, { namespace }) => {
       const stored = store.view().key(key, namespace)
-      // A stale copy may have missed a renewal.
+      // A stale read ignores expiry, because this manager may have missed a renewal of the key.
       const found = stale ? stored : unlessOverdue(stored)
       return found === undefined ? null : presentKey(found)
     },
@@ -65,7 +66,7 @@ export function kvHandlers(store: Store, writer: CommandWriter): Handlers<keyof 
     'kv.put': (params, context) => submit([{ op: 'kv.put', ...params }], context),
     'kv.puts': async ({ puts }, context) => responsesOf('kv.puts', await submitPuts(store, puts, context), context),
     'kv.delete': async ({ key, ifVersion }, context) => {
-      // A put carries the condition, in the same command: all operations happen or none, and watchers hear only of the deletion.
+      // The condition is carried by a put in the same command. The command is atomic, and watchers see only the deletion.
       const condition: readonly KeyOp[] =
         ifVersion === undefined ? [] : [{ op: 'kv.put', key, value: new Uint8Array(), ifVersion }]
       await submit([...condition, { op: 'kv.delete', key }], context)
@@ -78,7 +79,10 @@ export function kvHandlers(store: Store, writer: CommandWriter): Handlers<keyof 
   }
 }
 
-/** Clients send a put with a lifetime as a transaction. The lifetime is payload, so the request still counts as a put. */
+/**
+ * Clients send a put with a lifetime as a transaction. This adds the fingerprint of the plain put, so that both forms count as
+ * the same request when a request id is reused.
+ */
 function asPutIfOne({ writes }: Transaction, context: CallContext): CallContext {
   const [only] = writes
   if (writes.length > 1 || only?.value === undefined || (only.ttlMs ?? only.lease) === undefined) return context
@@ -103,7 +107,10 @@ function* keysSeen(
   for (const namespace of later) if (first === defaultNamespace || namespace > first) yield* keysIn(namespace, undefined)
 }
 
-/** If one command may be retried, the whole call fails. The retry finds the outcomes of the others by their request ids. */
+/**
+ * Converts a batch's outcomes to one response each. If any failure is retryable, the whole call fails instead. The retry finds
+ * the outcomes of the others by their request ids.
+ */
 export function responsesOf<Reply>(
   method: UnaryMethod,
   outcomes: readonly PromiseSettledResult<Reply>[],

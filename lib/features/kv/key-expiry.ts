@@ -9,7 +9,7 @@ const gatherMs = 20
 /** The leader's time can jump ahead of a timer, for example after a suspend. */
 const sleepMsMax = 60_000
 
-/** Deletes keys whose time to live has run out. */
+/** The leader's controller that deletes `kv` keys whose time to live has run out. */
 export function keyExpiry(deps: ControllerDeps & { readonly store: Pick<Store, 'time'> }): Controller {
   let nextAtMs = Number.POSITIVE_INFINITY
   return controllerLoop(deps, {

@@ -1,4 +1,4 @@
-/** Values as text and as JSON. */
+/** Converts the byte values of the key-value store to and from text and JSON. */
 
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'

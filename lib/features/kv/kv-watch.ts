@@ -1,4 +1,7 @@
-/** `kv.watch`: the general watch, narrowed to a prefix, with a report when the stream goes silent. */
+/**
+ * Implements `kv.watch` in the client: the cluster's general change stream, filtered by a key prefix. It yields a `stale` event
+ * whenever the stream has delivered nothing for too long.
+ */
 
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
@@ -12,7 +15,7 @@ import { withPrintableValue } from './printable.js'
 
 type Watch = MethodParams<'watch'>
 
-/** Managers send a mark every 10 s. The rest allows for a slow link. */
+/** Managers send a heartbeat every 10 s. The rest allows for a slow connection. */
 const silenceMs = 15_000
 
 export async function* watchKeys(

@@ -3,7 +3,7 @@ import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { kvHandlers } from './handlers.js'
 import { keyExpiry } from './key-expiry.js'
 
-/** Keys, their values and their expiry. */
+/** The manager side of the key-value store: its RPC handlers, and the controller that deletes expired keys. */
 export function kvManager(deps: FeatureDeps) {
   return managerFeature({ handlers: kvHandlers(deps.store, deps.writer), controllers: [() => keyExpiry(deps)] })
 }

@@ -1,4 +1,8 @@
-/** Gets a copy past the commands that an older version of its code applied, by asking for a checkpoint from that version. */
+/**
+ * Each manager runs a replica (a "copy") of an app's state machine. A replica must not replay commands that an older version of
+ * the machine's code applied. It skips them by requesting a checkpoint (a snapshot of the state) from a manager that still has
+ * that version.
+ */
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
@@ -10,13 +14,13 @@ export interface CatchUpDeps {
   hasCallers(): boolean
   /** Resolves when the tables include every write committed before the call. */
   confirm(): Promise<void>
-  /** `none`: no running manager has the older code. */
+  /** Requests the checkpoint. Resolves with `none` if no running manager has the older code. */
   refresh(): Promise<'done' | 'none'>
   /** @param error Undefined after the response `none`. */
   onRejected(error: unknown): void
 }
 
-/** Without callers a copy asks this seldom, because a checkpoint writes the whole state. */
+/** The interval between requests while no caller waits. It is long, because a checkpoint writes the whole state. */
 const idleMs = 10_000
 /** Bounds the rate of requests while callers wait. */
 const againMs = 50
@@ -51,11 +55,12 @@ export class CatchUp {
     this.#isRunning = false
   }
 
-  /** False after a passing failure. Never rejects. */
+  /** Resolves with false after a transient failure. Never rejects. */
   async #attempt(): Promise<boolean> {
     const { isNeeded, confirm, refresh, onRejected } = this.#deps
     try {
-      // A manager that replays its log meets commands that a later checkpoint includes.
+      // Catch up with the log first. A manager that is still replaying it may find that a later checkpoint already covers these
+      // commands.
       await confirm()
       if (isNeeded() && (await refresh()) === 'none') onRejected(undefined)
     } catch (error) {

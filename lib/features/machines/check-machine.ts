@@ -1,4 +1,7 @@
-/** Validates the machines that an app passes. */
+/**
+ * Validates the replicated state machines that an app passes to `replicate` or in the option `machines`. A "maker" is a factory
+ * function that returns a machine.
+ */
 import { types } from 'node:util'
 import { isMachineName, machineNameMessage, machinesMax } from '../../model/apps/machine.js'
 import { invalidOption } from '../../model/options.js'
@@ -53,7 +56,7 @@ export function checkMachine(option: string, value: unknown): AnyMachine {
   for (const method of ['apply', 'query'] as const)
     if (types.isAsyncFunction(machine[method]))
       throw invalidOption(option, `${option}: ${method} is async; make it synchronous`, undefined)
-  // Calling a generator does not run its body, so the copy would silently keep its old state.
+  // Calling a generator does not run its body, so the replica would silently keep its old state.
   for (const method of ['apply', 'query', 'restore'] as const)
     if (types.isGeneratorFunction(machine[method]))
       throw invalidOption(option, `${option}: ${method} is a generator; remove the *, which only snapshot may have`, undefined)

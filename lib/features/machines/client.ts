@@ -1,4 +1,7 @@
-/** Builds the public `replicate` and `machines` of a peer or client. */
+/**
+ * Builds the public `replicate` and `machines`, the API for an app's replicated state machines. `own` holds the replicas that
+ * this peer runs, if it can run any.
+ */
 
 import type { Logger } from '../../base/logger.js'
 import { allNamespaces } from '../../model/tenants/namespace.js'

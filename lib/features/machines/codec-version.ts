@@ -1,4 +1,7 @@
-/** Reads `codec.version`. A codec may be a library's object, whose `version` is its release, such as '1.2.3'. */
+/**
+ * Reads `codec.version`, by which an app versions the code of a replicated state machine. The codec may be a library's object
+ * whose `version` is a release such as '1.2.3', which is ignored.
+ */
 
 import type { Logger } from '../../base/logger.js'
 import type { Codec } from '../../protocol/contract/apps/machines.js'

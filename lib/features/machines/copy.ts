@@ -1,4 +1,10 @@
-/** One manager's copy of a machine. It follows the tables outside Raft's apply step, so the app's code cannot damage them. */
+/**
+ * One manager's replica (a "copy") of an app's state machine. The cluster state (the "tables") holds a checkpoint of the machine
+ * and the commands since then (the "tail"). The replica restores the checkpoint into the app's object, applies the tail, and
+ * compares a digest of its results with the stored one to detect divergence.
+ *
+ * It runs outside Raft's apply step, so that the app's code cannot damage the cluster state.
+ */
 import { whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
@@ -19,19 +25,21 @@ import { type MachineResult, MachineResults, resultOf } from './results.js'
 import { restoreSnapshot, sliceMs, takeSnapshot } from './snapshots.js'
 import { Waiters, type WaitLimits } from './waiters.js'
 
-/** The tables of one period as a manager. */
+/** Access to the cluster state, for as long as this peer remains a manager. */
 export interface MachineSource {
   view(): Pick<StoreView, 'machines' | 'version'>
   /** Aborts when the peer stops being a manager. */
   readonly ended: AbortSignal
   confirm(wait: WaitLimits): Promise<void>
-  /** See `CatchUpDeps.refresh`. */
+  /** Requests a checkpoint from the version of the code that applied the tail. `none`: no running manager has that version. */
   refresh?(name: string): Promise<'done' | 'none'>
 }
 
 /** What the leader needs to know of a copy, to choose the one that serves. */
 export interface CopyReport {
-  /** `waiting`: for a checkpoint by older code. `restoring`: for so long that another copy should serve. */
+  /**
+   * `waiting`: it needs a checkpoint from older code. `restoring`: a restore is taking so long that another replica should serve.
+   */
   readonly state: 'working' | 'restoring' | 'waiting' | 'stopped'
   /** 0 for code without a version. */
   readonly version: number
@@ -72,6 +80,7 @@ export class MachineCopy {
   #inside: 'snapshot' | 'restore' | undefined
   #restoreBeganMs = 0
   #isAwake = false
+  /** True if this replica may replay commands that unversioned code applied, because no manager runs that code any more. */
   #mayAdopt = false
   /** Why the last request for a checkpoint failed. */
   #stuck: string | undefined
@@ -82,7 +91,7 @@ export class MachineCopy {
   #difference: SkeinError | undefined
   /** Set if `restore` has ignored a checkpoint with commands. A snapshot of this copy would then lose them for good. */
   #missingState: SkeinError | undefined
-  /** By kind of trouble. */
+  /** When each kind of error was last logged. */
   readonly #loggedMs = new Map<string, number>()
 
   constructor(name: string, machine: AnyMachine, { clock, logger }: { clock: Clock; logger: Logger }) {
@@ -116,7 +125,7 @@ export class MachineCopy {
     return (step?.type === 'halt' ? this.#haltError(step) : (this.#missingState ?? this.#difference))?.message
   }
 
-  /** True if the next command would be for this version to apply. */
+  /** True if this replica's code has the version that currently applies the machine's commands. */
   get isCurrent(): boolean {
     const record = this.#record
     return record === undefined || (record.version ?? 0) === this.version
@@ -133,7 +142,10 @@ export class MachineCopy {
     return checkDecoded(version === undefined ? codec.decode(ownBytes(data)) : codec.decode(ownBytes(data), version))
   }
 
-  /** The digest that the record lacks. It covers the commands since the checkpoint, and those that no digest has covered. */
+  /**
+   * The next digest to store, if one is needed. It covers the commands since the checkpoint, and those that no digest has
+   * covered.
+   */
   nextDigest(): Omit<MachineDigest, 'by'> | undefined {
     const [record, to] = [this.#record, this.#position?.index]
     if (record?.checkpoint === undefined || to === undefined || this.#failed !== undefined) return undefined
@@ -144,7 +156,10 @@ export class MachineCopy {
     return value === undefined ? undefined : { from, to, value }
   }
 
-  /** Follows these tables until they end. The object keeps its state, and continues from there with the next tables. */
+  /**
+   * Follows the source until the peer stops being a manager. The app's object keeps its state, and resumes from there after
+   * another promotion.
+   */
   follow(source: MachineSource): void {
     this.#source = source
     whenAborted(source.ended, () => {
@@ -171,7 +186,7 @@ export class MachineCopy {
   }
 
   /**
-   * Runs `action` between two commands, once the object is sound and includes the command at `index`.
+   * Runs `action` between two commands, once the app's object is in a valid state that includes the command at `index`.
    * @throws {SkeinError} ERR_SKEIN_MACHINE_FAILED, ERR_SKEIN_PRECONDITION (removed), ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED,
    * ERR_SKEIN_STOPPED, or what `action` throws
    */
@@ -250,7 +265,7 @@ export class MachineCopy {
     this.#compared = digest
     const own = this.#digests.between(digest.from, digest.to)
     if (own === undefined || own === digest.value) return
-    // Without a version the copy goes on, because programs whose results differ harmlessly have always run.
+    // An unversioned replica keeps running, so that existing programs whose results differ harmlessly do not break.
     const error = divergedError(this.name, digest, this.version)
     if (this.version > 0) this.#failed = { checkpoint: checkpoint.id, error }
     this.#difference ??= error

@@ -1,4 +1,7 @@
-/** Digests of what `apply` gave, over any range of the recent commands. Pure. */
+/**
+ * Checksums of the results that a state machine's `apply` returned, over any range of recent commands. Managers compare them to
+ * detect that their replicas ("copies") have diverged. Pure.
+ */
 import { crc32 } from 'node:zlib'
 import { encode } from '../../base/wire/codec.js'
 import type { MachineResult } from './results.js'

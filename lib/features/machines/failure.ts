@@ -1,11 +1,11 @@
-/** The error for an app's machine that misbehaves. */
+/** Builds the error for a failure in the app's own code of a replicated state machine. */
 
 import { type ErrorDetail, messageOf, SkeinError } from '../../base/errors.js'
 import { plainName } from '../../model/apps/machine.js'
 
 export type MachineStep = ErrorDetail['ERR_SKEIN_MACHINE_FAILED']['step']
 
-/** Leaves room for the hint in an error that crosses a link. */
+/** Truncates the app's message, so that skein's advice still fits in an error that is sent to another peer. */
 const thrownCharsMax = 600
 
 export function machineFailed(

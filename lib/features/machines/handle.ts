@@ -1,4 +1,7 @@
-/** The app's handle of one machine. Commands and queries go to the leader; reads use this peer's own copy. */
+/**
+ * The handle that `replicate` returns for one replicated state machine. `propose` and `query` go to the leader. `read` uses this
+ * peer's own replica (its "copy"), which only a manager has.
+ */
 import { types } from 'node:util'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
@@ -97,7 +100,10 @@ async function read<T>(deps: MachineHandleDeps, name: string, look: () => T, o: 
   return await copy.at(copy.lastIndex, look, left())
 }
 
-/** Waits for a manager's own copy, so that its next read sees the command. That copy also has results that cannot travel. */
+/**
+ * On a manager, waits until the local replica has applied the command, so that the next read sees it. That replica also has
+ * results that cannot be serialised.
+ */
 async function ownResult(
   deps: MachineHandleDeps,
   name: string,

@@ -1,5 +1,7 @@
 /**
- * machines: runs an app's state machines on the commands and checkpoints in a manager's tables, and gives the app its handles.
+ * machines: replicates an app's own state machines through the cluster's Raft log. The cluster state stores each machine's latest
+ * checkpoint (snapshot) and the commands since then. Every manager applies them to its own instance of the app's object, called a
+ * "copy" here, and the app uses a handle to propose commands and run queries.
  * @module
  */
 export { checkMachines } from './check-machine.js'

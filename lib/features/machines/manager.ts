@@ -3,7 +3,7 @@ import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { machineHandlers } from './handlers.js'
 import { type HubDeps, MachineHub } from './hub/hub.js'
 
-/** An app's state machines. Every manager serves its own copies. */
+/** The manager side of an app's replicated state machines. Every manager runs its own replica of each. */
 export function machinesManager(deps: FeatureDeps & Pick<HubDeps, 'machines'>) {
   const machineHub = new MachineHub(deps)
   return managerFeature({

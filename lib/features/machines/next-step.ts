@@ -1,4 +1,7 @@
-/** Decides what a manager's copy of a machine does next. Pure. */
+/**
+ * Decides what a manager's replica ("copy") of an app's state machine does next, by comparing it with the cluster state (the
+ * "tables"). That state holds a checkpoint, and the tail of commands since then. Pure.
+ */
 import type { Checkpoint, MachineRecord } from '../../model/apps/machine.js'
 
 export interface MachineCopyState {
@@ -8,17 +11,20 @@ export interface MachineCopyState {
   readonly failed: { readonly checkpoint: string | undefined } | undefined
   /** The version of the object's code. Default 0, for code without one. */
   readonly version?: number
-  /** No manager runs the code from before the first version, so this copy replays that code's commands. */
+  /** True if this replica may replay commands that unversioned code applied, because no manager runs that code any more. */
   readonly mayAdopt?: boolean
 }
 
 export type MachineCopyStep =
   | { readonly type: 'restore'; readonly record: MachineRecord; readonly checkpoint: Checkpoint }
-  /** The object is sound at `index`, and the tail has later commands. */
+  /** The app's object is valid at `index`, and the tail has later commands. */
   | { readonly type: 'apply'; readonly record: MachineRecord; readonly index: number }
-  /** The object is sound at `index`, and the tables have nothing newer. */
+  /** The object is valid at `index`, and there is nothing newer to apply. */
   | { readonly type: 'rest'; readonly index: number }
-  /** The object is sound at `index`. Older code applied the later commands, so only its checkpoint leads further. */
+  /**
+   * The object is valid at `index`. Older code applied the later commands, so it can advance only through a checkpoint from that
+   * code.
+   */
   | { readonly type: 'wait'; readonly record: MachineRecord; readonly index: number }
   /** Only another checkpoint can repair the object. */
   | { readonly type: 'halt'; readonly reason: 'failed' | 'removed' | 'outdated' }

@@ -1,4 +1,7 @@
-/** The machines that one peer has named. Their copies run while the peer is a manager, and are dormant otherwise. */
+/**
+ * The state machines that the app has registered ("named") on this peer, either as objects or as factory functions ("makers").
+ * Their replicas ("copies") run while the peer is a manager, and are dormant otherwise.
+ */
 import { setMaxListeners } from 'node:events'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
@@ -36,7 +39,7 @@ const spent = new WeakSet<object>()
 
 interface Entry {
   readonly copy: MachineCopy
-  /** By a `MachineMaker`, which can make another. */
+  /** True if a factory function created the object, and so can create a replacement. */
   readonly isMade: boolean
   /** The ids that the namespace and the machine had when this copy first saw them. */
   namespaceId?: string | undefined
@@ -45,12 +48,12 @@ interface Entry {
   ended?: AbortController | undefined
 }
 
-/** Names are of the form `machineKey`. */
+/** A machine's name here includes its namespace, as built by `machineKey`. */
 export class OwnMachines {
   readonly warnOfVersion: ReturnType<typeof versionWarner>
   readonly #deps: OwnMachinesDeps
   readonly #entries = new Map<string, Entry>()
-  /** By plain name. */
+  /** Keyed by the machine's name without its namespace. */
   readonly #makers = new Map<string, MachineMaker>()
   /** Calls that wait until a machine is named, or until a manager is attached. */
   readonly #changes: Waiters
@@ -118,7 +121,9 @@ export class OwnMachines {
     }
   }
 
-  /** Wakes only the copies whose records were written, so that a command costs the same beside a thousand other machines. */
+  /**
+   * Wakes only the replicas whose records were written, so that the cost of a command does not grow with the number of machines.
+   */
   #wakeWritten(store: ManagerAccess['store']): () => void {
     const written = new Set<string>()
     let observed: { readonly machines: unknown; readonly end: () => void } | undefined
@@ -230,7 +235,7 @@ export class OwnMachines {
     this.#changes.failAll(new SkeinError('ERR_SKEIN_STOPPED', 'this peer no longer runs as a manager', { what: 'manager' }))
   }
 
-  /** Undefined on a worker too. */
+  /** Like `get`, but undefined unless this peer is running as a manager. */
   running(name: string): MachineCopy | undefined {
     return this.#attached && this.get(name)
   }

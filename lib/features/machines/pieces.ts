@@ -1,6 +1,7 @@
 /**
- * The format of a checkpoint: chunks, each after its length in four bytes, cut into pieces regardless of chunk boundaries. The
- * first chunk holds recent results, and the others are the app's. Pure.
+ * The format of a checkpoint, which is a stored snapshot of an app's state machine. It is a sequence of chunks, each prefixed
+ * with its length in four bytes, split into fixed-size pieces regardless of chunk boundaries. The first chunk holds recent
+ * command results, and the others come from the app's `snapshot`. Pure.
  */
 
 /** A piece is one log entry. Larger pieces delay the cluster's other writes; smaller pieces need more syncs. */

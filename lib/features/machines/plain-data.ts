@@ -1,12 +1,15 @@
-/** Plain data is what arrives unchanged in another process. The wire codec would silently alter anything else. Pure. */
+/**
+ * Checks, copies and encodes the queries and results of an app's state machine. Only plain data is accepted: values that arrive
+ * unchanged in another process. The wire codec would silently alter anything else. Pure.
+ */
 import { types } from 'node:util'
 import { decode } from '../../base/wire/codec.js'
 import { encodeKeepingMarks } from '../../base/wire/leading-mark.js'
 import { messageBytesMax } from '../../model/apps/machine.js'
 
-/** Below the wire's limit, and ends the walk of a cycle. */
+/** The maximum nesting. It is below the wire codec's limit, and also stops the recursion on a circular value. */
 const depthMax = 32
-/** At least what the wire adds to one value. */
+/** An upper bound on the encoding overhead of one value. */
 const valueBytes = 9
 
 export type CloneResult =

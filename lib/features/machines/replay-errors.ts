@@ -1,4 +1,7 @@
-/** The errors of a copy that cannot reach the state that the cluster has acknowledged. Pure. */
+/**
+ * The errors of a manager's replica of an app's state machine when it cannot reproduce the state that the cluster has
+ * acknowledged: its results differ, its code is too old, or it must not replay an older version's commands. Pure.
+ */
 import type { SkeinError } from '../../base/errors.js'
 import type { MachineDigest, MachineRecord } from '../../model/apps/machine.js'
 import { machineFailed } from './failure.js'

@@ -1,4 +1,7 @@
-/** What `apply` and `query` gave, and the recent results that answer retried proposals. Pure. */
+/**
+ * Captures the outcome of a state machine's `apply` or `query`, and keeps recent results so that a retried proposal gets the same
+ * response. Pure.
+ */
 
 import { isError } from '../../base/errors.js'
 import { dismissPromise } from '../../base/user-code.js'
@@ -9,7 +12,10 @@ import type { MachineResponse } from '../../protocol/contract/apps/machines.js'
 import { thrownMessage } from './failure.js'
 import { copyPlain, encodePlain, plainDataHint } from './plain-data.js'
 
-/** As `MachineResponse`, before it travels. `own` is the app's value or exception, and exists only where the method ran. */
+/**
+ * An outcome before it is serialised. `local` means that the value cannot be serialised, and `words` is the error message. `own`
+ * is the app's original value or exception, and exists only in the process where the method ran.
+ */
 export type MachineResult = { readonly sizeBytes: number } & (
   | { readonly type: 'value'; readonly value: unknown }
   | { readonly type: 'threw'; readonly words: string; readonly code?: string; readonly own?: unknown }

@@ -1,4 +1,7 @@
-/** Calls an app's `snapshot` and `restore` without blocking the event loop for long. */
+/**
+ * Calls the `snapshot` and `restore` methods of an app's state machine without blocking the event loop for long. A checkpoint is
+ * the stored form: recent command results followed by the app's chunks, split into pieces.
+ */
 import { types } from 'node:util'
 import { abortable, whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
@@ -9,9 +12,12 @@ import type { AnyMachine } from '../../protocol/contract/apps/machines.js'
 import { CheckpointPieceWriter, chunksOf, lengthBytes } from './pieces.js'
 import { MachineResults } from './results.js'
 
-/** The app's code runs this long before Raft gets a turn. */
+/** How long the app's code runs before it yields to the event loop, which Raft shares. */
 export const sliceMs = 4
-/** Commands wait while a snapshot is taken. Giving up after this time lets them meet the default deadline. */
+/**
+ * A snapshot that yields nothing for this long is abandoned. Commands wait during a snapshot, and this lets them still meet the
+ * default deadline.
+ */
 export const snapshotSilenceMs = 5_000
 
 /**

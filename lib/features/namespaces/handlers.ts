@@ -1,4 +1,7 @@
-/** The RPC methods for namespaces. */
+/**
+ * The leader's RPC handlers that create, read, update and remove namespaces. With `adopt`, a new namespace takes over the id and
+ * the volumes of an earlier one.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
@@ -42,7 +45,7 @@ export function namespaceHandlers(
         settings,
       } as const
       const responses = await engines.callAll(engines.nodes(), 'listVolumes', {}, lookUpMs / 2)
-      // If the name is taken, the command is refused, or is a repetition.
+      // If the name is taken, nothing is adopted: the command will be rejected, or is a retry.
       const adopted = adopt === undefined || view().namespace(name) !== undefined ? [] : adoptOps(view(), responses, name, adopt)
       await submit([create, ...adopted], context)
       const earlier = earlierData(view(), responses).get(name)

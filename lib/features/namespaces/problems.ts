@@ -1,4 +1,7 @@
-/** Finds the purges that do not end. Pure. */
+/**
+ * Reports a problem (an alert in `skein status`) for each purge that is stuck. A purge deletes a namespace with everything in it.
+ * Pure.
+ */
 
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
 import { recovered } from '../../control/manager/problem-outcome.js'

@@ -22,7 +22,10 @@ interface PurgeDeps extends ControllerDeps {
 const pauseMs = { least: 200, most: 15_000 }
 const removeWithinMs = 120_000
 
-/** Empties and removes the namespaces that are being purged. Each has its own job, so that none waits for another. */
+/**
+ * Runs on the leader, and deletes each namespace that is marked for purging: first its resources, then its volumes, then the
+ * namespace itself. Each has its own background job, so that none waits for another.
+ */
 export class PurgeController {
   readonly loop: ControllerLoop
   readonly #deps: PurgeDeps
@@ -38,7 +41,7 @@ export class PurgeController {
     })
   }
 
-  /** Handles its own errors, because a purge that lasts is a listed problem already. */
+  /** Retries errors itself instead of reporting them, because `skein status` already reports a purge that is stuck. */
   async #purge(namespace: NamespaceRef): Promise<void> {
     const { clock, logger } = this.#deps
     const { signal } = this.loop
@@ -53,7 +56,7 @@ export class PurgeController {
     }
   }
 
-  /** A later namespace may have the same name. */
+  /** Compares ids, because a later namespace may have the same name. */
   #isDue({ id, name }: NamespaceRef): boolean {
     return !this.loop.signal.aborted && this.#deps.store.view().namespace(name)?.id === id
   }
@@ -66,11 +69,14 @@ export class PurgeController {
     if (ops === 'wait') return pauseMs.least
     if (ops.length > 0) await this.loop.submit(ops)
     else await this.#finish(namespace)
-    // Apply may skip an operation, and repeating it at once would flood the log.
+    // If the plan is unchanged, the store has skipped an operation. Repeating it at once would flood the Raft log.
     return isDeepStrictEqual(plan(), ops) ? pauseMs.least : 0
   }
 
-  /** The list of volumes leaves out those of slots, and an older node's have no record. */
+  /**
+   * Deletes the per-replica (slot) volumes by asking the engines. `volumes.list` omits them, and those on older nodes have no
+   * record.
+   */
   async #removeSlotVolumes({ id, name: namespace }: NamespaceRef): Promise<void> {
     const [{ engines }, { signal }] = [this.#deps, this.loop]
     const scope = scopeOf({ namespace, namespaceId: id })
@@ -79,14 +85,14 @@ export class PurgeController {
         if (name.startsWith(scope)) await engines.call(node.id, 'removeVolume', { name }, removeWithinMs, signal)
   }
 
-  /** A volume that cannot be deleted yet does not keep the others. */
+  /** Deletes the volumes, then the namespace. A volume that cannot be deleted yet does not hold up the others. */
   async #finish(namespace: NamespaceRef): Promise<void> {
     const { store, control, engines } = this.#deps
     const head = () => ({
       ...headOf('purge', { signal: this.loop.signal, deadlineMs: removeWithinMs }),
       namespace: namespace.name,
     })
-    // The list of volumes leaves out an engine that does not respond.
+    // `volumes.list` silently omits an engine that does not respond, so check that each node with data responds.
     const holders = volumeHolders(store.view(), namespace.name, store.time.now())
     const results = await Promise.allSettled(
       holders.map(({ id }) => engines.call(id, 'listVolumes', {}, listWithinMs, this.loop.signal)),

@@ -1,4 +1,7 @@
-/** The RPC methods that list and begin a purge. */
+/**
+ * The RPC handlers for a purge, which deletes a namespace with everything in it. One lists what would be deleted. The other marks
+ * the namespace, and a controller on the leader then does the work.
+ */
 
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import type { CommandWriter } from '../../control/manager/api/writer.js'

@@ -1,4 +1,7 @@
-/** Decides the next command of a namespace's purge. Pure. */
+/**
+ * Plans the next batch of deletions in a purge, which removes a namespace with everything in it, and decides which nodes' data
+ * the purge must wait for. Pure.
+ */
 
 import { nameKey } from '../../model/apps/lease.js'
 import { jobStates } from '../../model/apps/queue.js'
@@ -70,7 +73,8 @@ const handlingByKind: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = 
       [...view.networksIn(namespace)].filter(({ name }) => name !== defaultNetwork.name),
       20,
     ).map(({ id }) => ({ op: 'network.remove', id })),
-  // The step for data copies then deletes these. The controller has the nodes delete all other volumes.
+  // Retiring turns these volumes into snapshot records, which the `spare` step above then deletes. The controller has the nodes
+  // delete all other volumes.
   volume: (view, namespace) =>
     first([...view.automaticVolumes()].filter(({ name }) => namespaceOfData(view, name) === namespace)).map((binding) =>
       retireOp(view, binding, { expires: true }),
@@ -119,7 +123,7 @@ export function nextPurgeOps(view: StoreView, namespace: string, wallMs: number)
   return []
 }
 
-/** As long as a task on a node that is down is waited for. */
+/** How long a purge waits for data on a node that is down. The cluster waits equally long for that node's tasks. */
 const dataAwaitedMs = 24 * 3_600_000
 
 /** True if a purge forgets the data on this node, because no engine will delete it. */
@@ -132,8 +136,8 @@ export function isDataAbandoned(view: StoreView, id: string, nowMs: number): boo
 }
 
 /**
- * The nodes that still have data which no list of volumes shows: copies that are being deleted, and the measured volumes on a
- * node that is away. A copy on a node that is down is not awaited, because its record outlasts the namespace.
+ * The nodes that still have data which no list of volumes shows: snapshots that are being deleted, and the last measured volumes
+ * on a node that is not ready. A snapshot on a node that is down is not awaited, because its record outlasts the namespace.
  */
 export function awaitedNodes(view: StoreView, namespace: string, nowMs: number): readonly Node[] {
   const isOwn = (name: string): boolean => namespaceOfData(view, name) === namespace

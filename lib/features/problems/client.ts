@@ -1,4 +1,7 @@
-/** The public `problems`, `webhook`, `doctor` and `bugReport`. */
+/**
+ * The client side of `problems` (the built-in alerts that `skein status` shows), `webhook`, `doctor` and `bugReport`. If no
+ * manager responds, `problems` reports that as a problem instead of rejecting.
+ */
 
 import { isOneOf, messageOf } from '../../base/errors.js'
 import { withoutUndefined } from '../../base/required-defined.js'

@@ -1,4 +1,7 @@
-/** Gathers the state for the list of problems on one manager, and remembers when it first saw each problem. */
+/**
+ * Computes the list of problems (the built-in alerts in `skein status`) on one manager, with or without a leader. It gathers the
+ * state that the checks read, and remembers when it first saw each problem.
+ */
 
 import type { Clock } from '../../base/clock.js'
 import { isProduction } from '../../base/system.js'
@@ -21,9 +24,9 @@ export interface CollectorDeps extends FeatureDeps, Pick<ProblemContext, 'worker
 }
 
 const itemsMax = 500
-/** Longer than an election. */
+/** Having no leader for this long counts as an outage. It is longer than an election. */
 const outageMs = 10_000
-/** A check without a predecessor within this time cannot know whether a problem has lasted in between. */
+/** After this long without a check, the remembered problems are discarded, because it is unknown whether they lasted in between. */
 const rememberedMs = 60_000
 
 export class ProblemCollector {
@@ -55,13 +58,13 @@ export class ProblemCollector {
     this.#leaderlessSinceMs = leader === undefined ? (this.#leaderlessSinceMs ?? this.#deps.clock.wallMs()) : undefined
   }
 
-  /** True while this manager knows a leader, and that leader is not itself without a majority. */
+  /** True while this manager knows a leader. If it is the leader itself, it must also reach a majority. */
   get isLed(): boolean {
     const { leader, leading, quorum } = this.#deps.status()
     return leader !== undefined && (!leading || 2 * quorum.reachable > quorum.voters)
   }
 
-  /** When this manager last got a leader after its own start, or after more than an election. */
+  /** When this manager last found a leader after starting, or after an outage. */
   get regainedAtMs(): number {
     return this.#regainedAtMs
   }
@@ -71,12 +74,15 @@ export class ProblemCollector {
     return all.some((id) => !responsive.has(id))
   }
 
-  /** Returns a test for the nodes that do not respond although no leader can record that. Undefined while there is a leader. */
+  /**
+   * Without a leader, node states are not updated. In that case this returns a predicate for unresponsive nodes, and otherwise
+   * undefined.
+   */
   unrecordedSilence(): ((node: Node) => boolean) | undefined {
     return this.isLed ? undefined : this.#silence()
   }
 
-  /** All problems, before they are folded. */
+  /** All problems, before they are filtered for a viewer and merged into their causes. */
   collect(): readonly DatedProblem[] {
     return this.#findThrottled(`${this.isLed} ${this.webhookFailure}`)
   }
@@ -110,7 +116,10 @@ export class ProblemCollector {
     }
   }
 
-  /** A leader evaluates workers by their sessions. Without one, the failure detector is all that is left. */
+  /**
+   * Returns a predicate for unresponsive nodes. A leader judges workers by their sessions, so the gossip failure detector is used
+   * only when there is no leader.
+   */
   #silence(): (node: Node) => boolean {
     const { node: self, membership, voters } = this.#deps
     const [{ all, responsive }, { isLed }] = [voters(), this]
@@ -169,7 +178,10 @@ export class ProblemCollector {
 /** Below this cost a result is always fresh, so that a small cluster shows a change at once. */
 const freeMs = 10
 
-/** Reuses a result for `factor` times as long as it took, so that no number of callers can keep a manager busy. Another `key` ends that. */
+/**
+ * Caches a result for about `factor` times as long as it took to compute, so that no number of callers can keep a manager busy. A
+ * different `key` invalidates it.
+ */
 function rationed<T>(clock: Clock, factor: number, compute: () => T): (key?: string) => T {
   let last: { readonly value: T; readonly key: string; readonly untilMs: number } | undefined
   return (key = '') => {

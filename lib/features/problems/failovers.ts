@@ -1,4 +1,7 @@
-/** Records the elections that no leader asked for. They are events, so the count survives the managers that it is about. */
+/**
+ * Records unplanned leader elections, so that frequent failovers can be reported. They are stored as cluster events, so the count
+ * survives the failure of the managers involved.
+ */
 
 import { messageOf } from '../../base/errors.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
@@ -10,8 +13,8 @@ const failover = { kind: 'leader', action: 'failed-over', detail: 'elected witho
 const hourMs = 3_600_000
 
 /**
- * A leader that stops in order transfers its leadership, and its successor skips the pre-vote (thesis §3.10). So a winner that
- * went through a pre-vote had lost its leader, unless it has just started.
+ * A leader that shuts down gracefully transfers its leadership, and its successor skips the pre-vote (Raft thesis §3.10). So a
+ * winner that went through a pre-vote had lost its leader, unless it has just started.
  */
 export function recordFailovers({ raft, store, node, logger, observeLeader }: FeatureDeps): void {
   let [hadLeader, hasLostLeader] = [false, false]

@@ -1,4 +1,7 @@
-/** The RPC methods for problems, their webhook and bug reports. */
+/**
+ * The RPC handlers for problems (the built-in alerts in `skein status`), their webhook, and bug reports. Any manager can list
+ * problems: it asks the leader first, and falls back to its own view.
+ */
 
 import { toBytes } from '../../base/bytes.js'
 import { isOneOf, SkeinError } from '../../base/errors.js'
@@ -16,7 +19,10 @@ import type { ProblemMonitor } from './monitor.js'
 
 /** A leader that needs longer is probably gone, and this manager's own response is better than none. */
 const leaderResponseMs = 3_000
-/** How many election timeouts a manager that reaches a majority waits for a leader, so that an ordinary election is no problem. */
+/**
+ * How many election timeouts a manager that reaches a majority waits for a leader, so that an ordinary election is not reported
+ * as a problem.
+ */
 const elections = 3
 
 export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Handlers<keyof typeof problemMethods> {
@@ -67,7 +73,10 @@ export function reportHandlers(
   }
 }
 
-/** Only the leader knows why tasks wait. Undefined if this manager has to respond. */
+/**
+ * Fetches the list from the leader, which alone knows why tasks are pending. Undefined if this manager has to build the list
+ * itself.
+ */
 async function callLeader(deps: FeatureDeps, context: CallContext): Promise<ProblemList | undefined> {
   const { clock, node, leaderNode } = deps
   const { requestId, principal, namespace, isClusterWide, signal } = context

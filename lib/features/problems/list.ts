@@ -1,4 +1,7 @@
-/** Makes the one list: finds every problem, folds effects into their causes, and puts the worst first. Pure. */
+/**
+ * Builds the list of problems (built-in alerts) that `skein status` shows. It runs every feature's checks, merges each problem
+ * into the entry of its root cause, and sorts the most severe first. Pure.
+ */
 
 import type { ManagerFeature } from '../../control/manager/feature.js'
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
@@ -45,8 +48,9 @@ export function findAll(context: ProblemContext, features: readonly ManagerFeatu
 }
 
 /**
- * Dates each problem, and leaves out those within their grace time.
- * @param before The result `sinceMs` of the last check. Records alone would move the beginning, as old attempts are deleted.
+ * Gives each problem a start time, and leaves out those that are still within their grace period.
+ * @param before The `sinceMs` that the previous call returned. Without it, start times would move forward as old task records are
+ * deleted.
  */
 export function dateProblems(found: readonly FoundProblem[], before: ReadonlyMap<string, number>, nowMs: number) {
   const all = found.map(
@@ -58,7 +62,7 @@ export function dateProblems(found: readonly FoundProblem[], before: ReadonlyMap
   }
 }
 
-/** An effect whose cause the audience may not see keeps an entry of its own. */
+/** The list for one caller. A problem whose cause the caller may not see keeps an entry of its own. */
 export function listFor(all: readonly DatedProblem[], { namespace, seesCluster }: ProblemVisibility): readonly Problem[] {
   const isSeen = ({ id, scope }: DatedProblem): boolean =>
     scope === undefined ? seesCluster || id === 'quorum' : namespace === undefined || scope === namespace
@@ -110,7 +114,7 @@ function present(root: DatedProblem, effects: readonly DatedProblem[], isStale: 
   const { id, kind, severity, title, scope, service, node, checkedAt } = worstOf(root, effects)
   const unknown = root.unknown ?? (isStale && !root.isLive && 'without a leader, the records may be out of date')
   const crash = root.crash ?? effects.find((each) => each.service === service && each.crash)?.crash
-  // The title of the quorum's entry names the silent managers already.
+  // The title of the quorum problem already names the unresponsive managers.
   const named = effects.filter((each) => each.kind !== 'node')
   const more = named.length > effectsNamed && `and ${named.length - effectsNamed} more`
   const detail = joinNonEmpty(
@@ -143,7 +147,7 @@ function present(root: DatedProblem, effects: readonly DatedProblem[], isStale: 
   }
 }
 
-/** A critical problem of a workload fails its clients. A problem of the cluster itself says whether it does. */
+/** A critical problem of a workload counts as an outage. A problem of the cluster itself does so only if it sets `outage`. */
 function isOutage({ outage, severity, scope, unknown }: DatedProblem): boolean {
   return !unknown && (outage ?? (severity === 'critical' && scope !== undefined))
 }

@@ -1,4 +1,7 @@
-/** Connects to the tasks of good services while no visitor shows that they still listen. The leader runs it. */
+/**
+ * Detects services that run but no longer accept connections. The leader has the nodes' proxies probe the tasks' ports, unless
+ * recent requests already show that they listen. Only services that have worked before are watched.
+ */
 
 import type { Clock } from '../../base/clock.js'
 import type { ListeningState } from '../../control/manager/problem-context.js'
@@ -19,6 +22,7 @@ export interface ListenerDeps {
   readonly usage: Pick<UsageWatch, 'lastRequests'>
 }
 
+/** The time until the next probe, by the result of the last one. */
 const restMs = { accepted: 15_000, unknown: 5_000, refused: 2_000 }
 const probesMax = { services: 20, tasks: 32 }
 
@@ -81,7 +85,10 @@ export class ListenerWatch {
   }
 }
 
-/** A first version has the probes of its deploy. A connection would keep a service that may sleep awake. */
+/**
+ * A service's first version is not watched until it has worked, because its deploy probes it. Nor is a service that may scale to
+ * zero, because a probe would keep it awake.
+ */
 export function isWatched(view: StoreView, service: Service | undefined): boolean {
   if (service === undefined || service.spec.update?.skipPortCheck || service.spec.autoscale?.min === 0) return false
   const wasGood = isProven(service) || (service.kept ?? []).some(({ verdict }) => verdict === 'good')

@@ -6,7 +6,10 @@ import { problemHandlers, reportHandlers } from './handlers.js'
 import { ProblemMonitor } from './monitor.js'
 import { coreProblems } from './of-core.js'
 
-/** The list of all features' problems, and its webhook. Every manager looks for problems. */
+/**
+ * The manager side of problems (the built-in alerts in `skein status`) and their webhook. Every manager checks for problems, so
+ * that a lost quorum is reported too.
+ */
 export function problemsManager(deps: CollectorDeps & { readonly fetchPeerReport: PeerReportFetcher }) {
   const monitor = new ProblemMonitor(deps)
   const { collector } = monitor

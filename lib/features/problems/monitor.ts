@@ -1,4 +1,7 @@
-/** The loop of every manager that looks for problems unasked: to date them, to check hosts again, and to feed the webhook. */
+/**
+ * The background loop on every manager that checks for problems (the built-in alerts in `skein status`) and drives their webhook.
+ * On the leader, it also tracks when each problem began, probes the services' ports, and repeats failed host checks.
+ */
 
 import { messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
@@ -15,7 +18,10 @@ const requestTimeoutMs = 1_000
 /** A check starts two containers. So a host with findings is checked again after the age of those findings, within these bounds. */
 const recheckMs = { least: 30_000, most: 3_600_000 } as const
 const checkDeadlineMs = 60_000
-/** A leader that stops lets a delivery finish for this long. Its successor would repeat a message that is not on record. */
+/**
+ * How long a stopping leader lets a webhook delivery finish. Its successor would repeat a message whose delivery was not
+ * recorded.
+ */
 const finishMs = 1_000
 
 export class ProblemMonitor {
@@ -65,6 +71,7 @@ export class ProblemMonitor {
     return await (await this.#openReporter())?.test()
   }
 
+  /** This manager's state regarding the webhook message about a lost quorum. The other managers ask for it. */
   async alarm(): Promise<AlarmState> {
     const reporter = await this.#openReporter()
     if (reporter?.hasRaisedAlarm) return 'raised'

@@ -1,4 +1,8 @@
-/** Finds the containers of Compose mode that their slots no longer use, although nobody has replaced them. Pure. */
+/**
+ * Reports "set aside" containers as problems in `skein status`. In Compose mode, a replica keeps its container across restarts. A
+ * container is set aside when its replica stops using it although no user replaced it, so files outside its volumes may be lost.
+ * Pure.
+ */
 
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { closedBecause, nodeOutcome, type ResolutionCheck } from '../../control/manager/problem-outcome.js'

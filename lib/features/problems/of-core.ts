@@ -1,4 +1,10 @@
-/** The problems that belong to no other feature: of the quorum, nodes, services, controllers and the webhook. Pure. */
+/**
+ * The problems (built-in alerts in `skein status`) that belong to no other feature: those of the quorum, nodes, services,
+ * controllers and the webhook. Pure.
+ *
+ * `finders` detect current problems. `endings`, keyed by the prefix of a problem's id, decide whether one that is no longer
+ * detected has recovered, no longer applies (closed), or is in an unknown state.
+ */
 
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import {
@@ -45,7 +51,8 @@ export const coreProblems = {
     findSetAsideContainers,
   ],
   endings: {
-    // These finders read the very state that they report: a leader, the recorded failovers, the last delivery, and the voters.
+    // For these, no longer being detected proves recovery, because their finders read the state directly: the leader, the
+    // recorded failovers, the last delivery, and the voters.
     quorum: () => recovered,
     elections: () => recovered,
     webhook: () => recovered,

@@ -1,4 +1,7 @@
-/** Finds slow crash loops, such as a memory leak causes: the task runs nearly all the time, but keeps dying. Pure. */
+/**
+ * Reports slow crash loops as problems in `skein status`. With a memory leak, for example, a task runs nearly all the time but
+ * keeps dying. A slot is one replica, such as `web.2`, across its successive tasks. Pure.
+ */
 
 import {
   crashOf,

@@ -1,4 +1,7 @@
-/** Finds the nodes that must be dialled and cannot be. Pure. */
+/**
+ * Reports a problem in `skein status` for each node that must accept connections from its peers but cannot be reached. A dial is
+ * one node's attempt to connect to another. Pure.
+ */
 
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import {
@@ -13,7 +16,7 @@ import { closedPortRemedy, dialLevel } from '../../model/nodes/dials.js'
 import type { Node } from '../../model/nodes/node.js'
 import { ifLagging } from './of-overload.js'
 
-/** A new failure is tried again within this time. */
+/** A failure is reported only after this long, by which time the connection has been retried. */
 const graceMs = 10_000
 
 export function* findDials(context: ProblemContext): Generator<FoundProblem> {
@@ -47,6 +50,7 @@ export const endOfDial: ResolutionCheck = (context, id) =>
       : closedBecause('the worker opens its tunnels itself')
   })
 
+/** Managers must be reachable. So must workers of older releases, which cannot open tunnels themselves. */
 function mustBeDialled(node: Node): boolean {
   return node.role === 'manager' || (node.address !== '' && nodeLevelOf(node, dialLevel) < dialLevel)
 }

@@ -1,4 +1,4 @@
-/** Finds that no voter keeps the cluster's state on a disk. Pure. */
+/** Reports a problem in `skein status` when no voting manager stores the cluster state on disk. Pure. */
 
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { listOf } from '../../model/nodes/host-measures.js'
@@ -7,7 +7,10 @@ import { acceptsMemory, inMemoryLabel } from '../../model/nodes/in-memory.js'
 /** A manager with a directory that has just joined needs a moment to get its vote. */
 const promotionMs = 10_000
 
-/** A cluster in memory is usual in development and in tests. A manager with a directory shows that this one is not meant to be. */
+/**
+ * An in-memory cluster is normal in development and tests. It is reported only in production, or if some manager has a data
+ * directory, which suggests that persistence was intended.
+ */
 export function findStateInMemory({ view, voterIds = [], isProduction }: ProblemContext): readonly FoundProblem[] {
   const managers = [...view.nodes()].filter(({ role }) => role === 'manager')
   const voters = managers.filter(({ raftId = 0 }) => voterIds.includes(raftId))

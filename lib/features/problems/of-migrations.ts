@@ -1,4 +1,7 @@
-/** Finds a migration that runs for so long that it may hang. Nothing stops it, so an operator must decide. Pure. */
+/**
+ * Reports a migration (a service that others wait for to complete) that has run for so long that it may be hanging. Nothing stops
+ * it automatically, so `skein status` asks an operator to decide. Pure.
+ */
 
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { policyOf, startedTasksOf } from '../../control/orchestrator/index.js'

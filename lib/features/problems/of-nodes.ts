@@ -1,4 +1,7 @@
-/** Finds the problems of the quorum, of nodes and of their hosts. Pure. */
+/**
+ * Finds the problems (built-in alerts in `skein status`) of the quorum, of nodes and of their hosts, as one manager sees them.
+ * The `endOf` functions decide whether a problem that is no longer detected has really recovered. Pure.
+ */
 
 import { type FoundProblem, joinNonEmpty, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
 import {
@@ -124,7 +127,7 @@ export function findQuorum(context: ProblemContext): readonly FoundProblem[] {
   const needed = Math.floor(quorum.voters / 2) + 1
   const isLost = quorum.reachable < needed
   const own = view.node(self)?.name ?? self
-  // The managers out of reach may be a majority that works on.
+  // The unreachable managers may form a majority that is still working.
   const isCutOff = quorum.voters - quorum.reachable >= needed
   const state = isCutOff
     ? `${own} is cut off and reaches no quorum`
@@ -151,7 +154,10 @@ export function findQuorum(context: ProblemContext): readonly FoundProblem[] {
   ]
 }
 
-/** A busy moment of the host raises the average time of a sync, and only later writes lower it again. */
+/**
+ * The grace periods for a slow disk, by threshold. A brief load spike raises the average fsync time, and only later writes lower
+ * it again.
+ */
 const slowLogMs = { watch: 300_000, stop: 30_000 } as const
 
 const measureTitles = {
@@ -191,7 +197,8 @@ export function* findHosts(context: ProblemContext, nodeProblems: ReadonlyMap<st
         remedy: `restart the peer on ${name}, once skein doctor ${name} allows it`,
         isLive: true,
       }
-    // A node whose neighbours are all silent cannot tell them from a firewall. Nor can one that reads their replies late.
+    // Blocked UDP is reported only if no node has a problem and this one is not lagging. Unresponsive neighbours, or replies that
+    // are read late, look the same as a firewall.
     if (load?.datagrams === false && nodeProblems.size === 0 && !isLagging(load))
       yield {
         ...about('datagrams'),
@@ -238,7 +245,7 @@ export function endOfHost(context: ProblemContext, subject: string): ProblemOutc
 }
 
 /**
- * What could not be checked on nodes that have no entry for that reason.
+ * Describes the checks that were skipped because ready nodes have not reported the data.
  * @param uncounted The nodes whose requests are not reported.
  */
 export function findUnchecked(

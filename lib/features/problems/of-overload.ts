@@ -1,4 +1,7 @@
-/** Finds overloaded nodes and frequent elections. Their kind is `host`, which clients of earlier releases know. Pure. */
+/**
+ * Reports overloaded nodes and frequent elections as problems in `skein status`. Both use the kind `host`, because clients of
+ * earlier releases recognise it. Pure.
+ */
 
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
 import {
@@ -14,7 +17,7 @@ import { recentFailovers } from './failovers.js'
 
 /** A build or a mass start may keep a host busy for a while. */
 const graceMs = { warning: 120_000, critical: 30_000 } as const
-/** In an hour. Each of five managers may lose power once. */
+/** The failovers tolerated in an hour. It allows each of five managers to lose power once. */
 const failoversMax = 5
 
 export function* findLag({ view, load: loadOf, isSilent }: ProblemContext): Generator<FoundProblem> {

@@ -1,4 +1,7 @@
-/** Finds the ports that nodes cannot open, and the services that visitors cannot connect to. Pure. */
+/**
+ * Finds the ports that nodes cannot open, and the services that clients cannot connect to, as problems for `skein status`. The
+ * `endOf` functions decide whether a problem that is no longer detected has really recovered. Pure.
+ */
 
 import { presentService } from '../../control/manager/api/present/present.js'
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
@@ -20,7 +23,7 @@ import { isWatched } from './listener-watch.js'
 /** A port is closed for a moment while it changes hands, or while the proxy restarts. */
 const graceMs = 5_000
 
-/** For the name of a port that is closed on every node: one of those nodes, with its reason. */
+/** If the named port is closed on every node, returns one of those nodes with its reason. */
 type ClosedEverywhere = (name: string) => (ClosedPort & { readonly node: string; readonly nodeName: string }) | undefined
 
 /** The names of the ports at which visitors from outside reach the service. */

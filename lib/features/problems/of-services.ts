@@ -1,4 +1,8 @@
-/** Finds the problems of services: of their rollouts, jobs, tasks and traffic. Pure. */
+/**
+ * Finds the problems (built-in alerts in `skein status`) of services: of their rollouts, jobs, tasks and traffic. A start gate
+ * holds back a service's new version until its dependencies or pre-deploy job are ready. The `endOf` functions decide whether a
+ * problem that is no longer detected has really recovered. Pure.
+ */
 
 import { presentService } from '../../control/manager/api/present/present.js'
 import {
@@ -31,9 +35,15 @@ import { slotsForEach } from './slot-problems.js'
 
 /** A rollout may lack capacity for a moment, while a stopped task ends. */
 const stuckMs = 10_000
-/** An ordinary wait for a dependency is over by then. A dependency also counts as stuck while its new task has no node yet. */
+/**
+ * The grace period for a closed start gate. It covers an ordinary wait for a dependency, which also counts as stuck while its new
+ * task has no node yet.
+ */
 const startGateMs = 5_000
-/** With `overlap: 'replace'`, a run that hangs neither fails nor skips a time. */
+/**
+ * A job is reported after this many replaced runs in a row. With `overlap: 'replace'`, a run that hangs neither fails nor causes
+ * a skipped run.
+ */
 const replacedRunsMax = 3
 
 /** @param nodes The problems of nodes, by node id. */
@@ -137,7 +147,7 @@ export function endOfRollout(context: ProblemContext, id: string): ProblemOutcom
   })
 }
 
-/** A first version has no rollout that would fail. */
+/** Reports a failed port check directly, because a service's first version has no rollout that would fail. */
 function ofPort(service: Service, { name, portCheck, why = '' }: PublicService): FoundProblem | undefined {
   if (portCheck?.state !== 'failed') return undefined
   return {
@@ -196,7 +206,7 @@ export function endOfJob(context: ProblemContext, id: string, sinceMs: number): 
   })
 }
 
-/** A global service that suits no node asks for no task. */
+/** A global service that matches no node has zero desired tasks, so the check for missing tasks does not catch it. */
 function ofNoNode(service: Service, { name, desired, gate, job, why }: PublicService): FoundProblem | undefined {
   if (desired > 0 || why === undefined || gate !== undefined || job !== undefined || service.spec.autoscale) return undefined
   const title = `${qualifiedName(service, name)} runs on no node`

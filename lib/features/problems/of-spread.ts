@@ -18,7 +18,7 @@ export function* findLostSpread({ view, nowMs }: ProblemContext): Generator<Foun
     const [[nodeId, count]] = [...running] as [[string, number]]
     const [node, spec] = [view.node(nodeId), view.spec(service.id, service.specVersion)]
     if (count < 2 || node === undefined || spec === undefined || rebalanceBlocker(view, service, spec) !== undefined) continue
-    // A cluster that has only grown since the service began has lost nothing.
+    // Skip a service with no task history on another node: the cluster has merely grown, and no redundancy was lost.
     if (![...view.tasksOfService(service.id)].some((task) => task.node !== undefined && task.node !== nodeId)) continue
     if (mover.movesFor(service, spec, { most: 0 }).count === 0) continue
     yield {

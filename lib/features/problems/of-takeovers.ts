@@ -1,4 +1,7 @@
-/** Finds the services that a deploy has stopped for a successor, and that no deploy is going to start or remove. Pure. */
+/**
+ * Reports interrupted takeovers as problems in `skein status`. In a takeover, a deploy stops a service ("sets it aside") for the
+ * service that replaces it. If the deploy is interrupted, nothing restarts or removes the old one. Pure.
+ */
 
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { type ProblemOutcome, recovered, serviceOutcome } from '../../control/manager/problem-outcome.js'

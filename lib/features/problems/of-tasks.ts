@@ -1,4 +1,7 @@
-/** Finds the one problem of a service whose tasks do not all work. Pure. */
+/**
+ * Summarises a service's missing, failing or unhealthy tasks as a single problem for `skein status`, explained by its worst slot.
+ * A slot is one replica, such as `web.2`, across its successive tasks. Pure.
+ */
 
 import {
   crashOf,
@@ -30,9 +33,12 @@ import { holdProblemIds } from '../volumes/disks/problems.js'
 import { ownerNodesHint, restoreHint } from '../volumes/transfers/data-hints.js'
 import { isServer, type SlotProblem, slotProblemKinds, slotProblemsOf, slotsRead } from './slot-problems.js'
 
-/** How long tasks may start, while none serves and while others serve. The first is below the 10 s after which clients' failures need a cause. */
+/**
+ * How long a task may take to start before it is reported: `alone` if no task serves, `beside` if others do. The first is below
+ * the 10 s within which failing clients should have an explanation.
+ */
 const startMs = { alone: 5_000, beside: 120_000 } as const
-/** The scheduler's first reason may pass at once, as when the task before still holds a port. */
+/** A task may be unplaceable for a moment, for example while its predecessor still holds a port. */
 const placementGraceMs = 1_000
 /** Longer than `startMs.alone`, so that a known cause comes first. */
 const outageMs = 7_000
@@ -106,13 +112,13 @@ function remedyOfNodes({ view, nowMs }: ProblemContext, { id, specVersion }: Ser
   return `${bringBack}; the data is there, so its task waits for it${restoreHint(view, bound, nowMs)}`
 }
 
-/** The last rule, which needs no cause: a service with a route or a port has no task that serves. */
+/** The fallback when no cause is known: a service with a route or a port has no serving task. */
 function ofOutage(
   { view }: ProblemContext,
   service: Service,
   { id, name, job, gate, why }: PublicService,
 ): FoundProblem | undefined {
-  // A start gate has an entry of its own.
+  // A service that waits for its dependencies (its start gate) is reported separately.
   if (job !== undefined || gate !== undefined || !isServer(service.spec)) return undefined
   const last = [...view.tasksOfSlot(id, 1)].at(-1)
   return {
@@ -129,6 +135,7 @@ function ofOutage(
   }
 }
 
+/** Decides whether the problem has really recovered once it is no longer detected. */
 export function endOfTasks(context: ProblemContext, id: string): ProblemOutcome {
   return serviceOutcome(context, id, ({ asleep, job, desired, running, ready = running }, service) => {
     if (asleep) return closedBecause('the service has gone to sleep')
@@ -165,7 +172,7 @@ function awayTasks({ view, isSilent }: ProblemContext, { id }: Service, nodeProb
   return away
 }
 
-/** `ways` are the ways out for a task that cannot reach its data. */
+/** Describes a slot's problem. `ways` lists the recovery options for a task that cannot reach its volume's data. */
 function explain(context: ProblemContext, service: string, { kind, task }: SlotProblem) {
   const { view, nowMs } = context
   const name = `${service}.${task.slot}`
@@ -187,7 +194,7 @@ function explain(context: ProblemContext, service: string, { kind, task }: SlotP
     transfer === undefined || transfer.kind === 'copy'
       ? (context.waitsFor(task) ?? placementHold(view, task) ?? taskText(task))
       : `the ${transfer.kind} of its volume to ${transfer.to.nodeName} is in progress`
-  // A chat message cuts a long remedy short, so the way that restores the data comes first.
+  // Chat notifications truncate a long remedy, so the option that restores the data comes first.
   const hints = restoreHint(view, task, nowMs) + (task.observed === 'pending' ? ownerNodesHint(view, task, explanation) : '')
   const reason = `${name} is ${task.observed}${where}${explanation === task.observed || explanation === '' ? '' : `: ${explanation}`}`
   if (kind === 'pending' && lacksDocker(view.spec(task.service, task.specVersion)?.task.driver ?? '', view.nodes()))

@@ -1,4 +1,4 @@
-/** Finds the services that respond with errors. Pure. */
+/** Reports services with a high rate of failed requests, as counted by the proxies, as problems in `skein status`. Pure. */
 
 import { type FoundProblem, nodeProblemId, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
 import {
@@ -17,10 +17,10 @@ import type { Service as PublicService } from '../../protocol/contract/service-s
 import { servedMin } from '../usage/last-requests.js'
 import { entrancesOf } from './of-ports.js'
 
-/** Every site has some errors, and the loss of a task costs the requests that it held. */
+/** Fewer errors are ignored: every site has some, and losing a task fails the requests that it was serving. */
 const errorsMin = 3
 const shareOfErrors = { warning: 0.05, critical: 0.5, ofFew: 0.25 } as const
-/** After this time without a request, earlier errors no longer tell the present state. */
+/** After this long without a request, earlier errors no longer reflect the current state. */
 const silentMs = 60_000
 
 /** @param nodeProblems The nodes that have a problem, by id. */
@@ -68,7 +68,10 @@ function recentErrors({ requestsOf }: ProblemContext, id: string) {
     : undefined
 }
 
-/** A quiet service is evaluated by its last requests. A site whose last requests all failed stays listed through its silence. */
+/**
+ * A service with little traffic is judged by its last requests. If they all failed, it stays listed even while no requests
+ * arrive.
+ */
 function lastErrors({ lastRequestsOf, wallMs }: ProblemContext, presented: PublicService) {
   const last = lastRequestsOf(presented.id)
   if (last === undefined || Math.round(last.failed) < errorsMin || Math.round(last.servedSince) > 0) return undefined
@@ -79,6 +82,7 @@ function lastErrors({ lastRequestsOf, wallMs }: ProblemContext, presented: Publi
     : undefined
 }
 
+/** Decides whether the problem has really recovered once it is no longer detected. */
 export function endOfErrors(context: ProblemContext, id: string): ProblemOutcome {
   return serviceOutcome(context, id, (presented) => {
     const [{ requests, errors }, last] = [context.requestsOf(id), context.lastRequestsOf(id)]

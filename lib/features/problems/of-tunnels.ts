@@ -1,4 +1,7 @@
-/** Finds the pairs of nodes that cannot reach each other on a routed network. Pure. */
+/**
+ * Reports pairs of nodes whose tunnel is broken as problems in `skein status`. Containers on a routed network reach those on
+ * other nodes through these tunnels. Pure.
+ */
 
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import {

@@ -1,4 +1,8 @@
-/** Remembers the listed problems between checks, and lets one go only with an answer. Pure. */
+/**
+ * Tracks a manager's open problems (the alerts in `skein status`) between checks. A problem that is no longer detected stays
+ * listed as unknown until its resolution check finds that it has recovered or no longer applies. A notice is the stored record
+ * that the webhook was told of a problem. Pure.
+ */
 
 import type { FoundProblem, ProblemContext, ProblemId, ProblemTopic } from '../../control/manager/problem-context.js'
 import {
@@ -35,7 +39,7 @@ export class OpenProblems {
     return this.#sinceMs.keys()
   }
 
-  /** How a problem has ended. It is kept only while the webhook is owed that end. */
+  /** How a problem has ended. This is kept only until the webhook has been told. */
   endOf(id: string): ProblemResolution | undefined {
     return this.#ends.get(id)
   }
@@ -56,7 +60,10 @@ export class OpenProblems {
     return [...problems, ...doubted]
   }
 
-  /** A notice does not tell `default` from the cluster itself, so only the notice of a service is shown in `default`. */
+  /**
+   * Reopens a problem from its stored notice, for example after a change of leader. A notice does not distinguish the namespace
+   * `default` from the cluster itself, so only a service's notice is shown in `default`.
+   */
   #inherit({ view, nowMs }: ProblemContext, { id, kind, severity, title, sinceMs, namespace }: SentAlert): void {
     const service = view.service(headOf(id)[1])
     const problem: DatedProblem = {

@@ -1,4 +1,4 @@
-/** The problem list evaluates a service's health. `doctor` and `skein service ps` read that result here. */
+/** Looks up a service's health in the list of problems (the alerts in `skein status`), for `doctor` and `skein service ps`. */
 
 import { SkeinError } from '../../base/errors.js'
 import type { Problem, ProblemList } from '../../protocol/contract/insight/problems.js'

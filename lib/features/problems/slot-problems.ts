@@ -1,4 +1,7 @@
-/** Says why slots of a service have no working task. It reads the task counts, and never the steady slots without a failure. Pure. */
+/**
+ * Classifies why a service's slots have no working task, for the problems in `skein status`. A slot is one replica, such as
+ * `web.2`, and each of its tasks is one attempt to run it. Only slots that are not steady or have failed recently are read. Pure.
+ */
 
 import type { ProblemContext } from '../../control/manager/problem-context.js'
 import { isCurrent, isSuspended, slotEnd } from '../../control/orchestrator/index.js'
@@ -16,7 +19,10 @@ import {
 } from '../../model/tasks/task.js'
 import { volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
 
-/** The most telling first. `looping`: the task runs now, but its last attempts have crashed. `node`: a node is the cause. */
+/**
+ * The most informative kind comes first. `exhausted`: the task is not restarted any more. `data`: it waits for its volume.
+ * `looping`: it runs now, but its last attempts have crashed. `node`: a node is the cause.
+ */
 export const slotProblemKinds = ['exhausted', 'failing', 'data', 'unhealthy', 'looping', 'pending', 'node', 'starting'] as const
 
 export interface SlotProblem {
@@ -26,19 +32,22 @@ export interface SlotProblem {
   readonly sinceMs?: number
   /** For the kind `node`. */
   readonly node?: string
-  /** For a loop: the present task has outlived its predecessor, but has not settled yet. */
+  /** For a crash loop: the current task has outlived its predecessor, but has not run long enough to count as recovered. */
   readonly isOnTrial?: boolean
   /** For repeated crashes: how long a task must run to outlive them. */
   readonly relapseMs?: number
 }
 
-/** Bounds the slots of one check, which cost 2 µs each. A service gets an equal share of them, within its own bounds. */
+/** Limits the slots that one check reads, at 2 µs each. Each service gets an equal share of `all`, between `least` and `most`. */
 export const slotsRead = { all: 10_000, least: 20, most: 1_000 } as const
-/** Crashes that lie further apart are no loop. */
+/** Crashes further apart than this do not count as a crash loop. */
 const loopMs = 600_000
-/** A task in a loop may have recovered once it has run this much longer than twice its last attempt. After `settledMs` it has. */
+/**
+ * A task in a crash loop may have recovered once it has run for twice as long as its last attempt, plus this time. With
+ * `settledMs` in place of this time, it counts as recovered.
+ */
 const outlivedMs = 10_000
-/** Work that repeats on purpose runs, or pauses, at least this long. */
+/** A task that exits with 0 is assumed to repeat on purpose if it ran, or its restart is delayed, for at least this long. */
 const repeatMs = 10_000
 
 export function slotsForEach({ view }: ProblemContext): number {

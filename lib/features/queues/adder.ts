@@ -1,4 +1,8 @@
-/** Sends the jobs of one queue object. One call is in flight at a time, which keeps their order and gathers the next call. */
+/**
+ * Sends the jobs of `queue.add` from the app's process to the leader. Only one RPC is in flight at a time, which keeps the jobs
+ * in order, and those added meanwhile are batched into the next. Consecutive additions also share one Raft command where they
+ * can; if it is rejected, each is retried alone.
+ */
 import { whenAborted } from '../../base/async/abort.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
@@ -10,14 +14,14 @@ import { callClockOf, type HolderDeps } from '../coordination/deps.js'
 import { afterMicrotasks, countFitting } from './batch.js'
 import type { KeyChanges, RequestWeight } from './input.js'
 
-/** What is added atomically. */
+/** The jobs and kv changes of one call, which are applied atomically. */
 export interface JobAddition extends RequestWeight {
   readonly jobs: readonly NewJob[]
-  /** Whether each job replaces its namesake. */
+  /** For each job, whether it replaces an existing job with the same id. */
   readonly replaces: readonly boolean[]
   readonly keys: KeyChanges | undefined
   readonly head: CallHead
-  /** It needs a command of its own, because it has keys or the app's request id. */
+  /** True if it needs a command of its own, because it has kv changes or a request id that the app chose. */
   readonly isAlone: boolean
 }
 
@@ -95,12 +99,15 @@ export class JobAdder {
     if (after.length > 0) await Promise.allSettled(after)
     const batch = this.#pending.splice(0, this.#nextLength()).filter(({ state }) => state === 'unsent')
     if (batch.length > 0) await this.#send(batch)
-    // The callers that were just answered may add again, and belong into the next call.
+    // Callers that have just been resolved may add more jobs. Waiting for their microtasks lets those join the next batch.
     if (this.#pending.length > 0) afterMicrotasks(() => void this.#sendAll())
     else this.#isSending = false
   }
 
-  /** A manager of 0.5.0 refuses a whole call that has `replace`. So other jobs share such a call only after one has succeeded. */
+  /**
+   * How many pending additions go into the next call. A manager of 0.5.0 rejects a whole call that uses `replace`, so other jobs
+   * share such a call only after one has succeeded.
+   */
   #nextLength(): number {
     const next = this.#pending.slice(0, countFitting(this.#pending))
     const waitingAt = next.findIndex(({ after }) => after.length > 0)
@@ -175,7 +182,7 @@ function positionsToReplace(parts: readonly Pending[]): readonly number[] | unde
   return parts.flatMap(({ addition }) => addition.replaces).flatMap((replaces, at) => (replaces ? at : []))
 }
 
-/** Neighbours share a command, unless they must be alone. */
+/** Groups consecutive additions into commands. One with `isAlone` gets its own. */
 function commandsOf(batch: readonly Pending[]): readonly (readonly Pending[])[] {
   const commands: Pending[][] = []
   for (const pending of batch) {
@@ -186,7 +193,10 @@ function commandsOf(batch: readonly Pending[]): readonly (readonly Pending[])[] 
   return commands
 }
 
-/** Returns the parts to send again. When a shared command is refused, some of its parts may still fit by themselves. */
+/**
+ * Settles the additions of one command, and returns those to send again. When a shared command is rejected, some of its additions
+ * may still succeed alone.
+ */
 function deliver(parts: readonly Pending[], response: MethodResult<'queues.add'>[number]): readonly Pending[] {
   if (!('code' in response)) {
     const last = response.at(-1)

@@ -1,4 +1,9 @@
-/** Runs a handler once, and decides how its attempt has ended. */
+/**
+ * One attempt at a queue job, in the worker's process: calls the app's handler once, and decides which outcome to report to the
+ * leader. The handler's signal aborts on a timeout, a shutdown, the loss of the worker's lease, or when the job is revoked
+ * (cancelled or replaced).
+ * A handler that has noticed an abort may have returned early, so its return does not count as a success.
+ */
 
 import { AsyncResource } from 'node:async_hooks'
 import type { Clock } from '../../base/clock.js'
@@ -38,14 +43,17 @@ export interface AttemptDeps {
 
 /** How long an aborted handler may take to return. Its job and its slot wait for that, so a longer time delays the retry. */
 export const graceMs = 1_000
-/** The same for a handler that has not seen the loss of its lease. It may still succeed, unless its own worker takes the job again. */
+/**
+ * The grace period for a handler that has not noticed the loss of its lease. It may still succeed, unless its own worker takes
+ * the job again.
+ */
 const lateGraceMs = 5_000
 
 /** `over`: the handler has returned. */
 type AbortCause = 'timeout' | 'stop' | 'lease' | 'revoked' | 'over'
 
 const signalOf = Symbol('signal')
-/** All jobs share this getter. One in each object literal would cost more than the rest of an attempt. */
+/** All jobs share this getter for `signal`. Defining one in each job object would cost more than the rest of an attempt. */
 const lazySignal = {
   enumerable: true,
   configurable: true,
@@ -55,7 +63,9 @@ const lazySignal = {
 }
 
 export class JobAttempt {
+  /** The job as the leader sent it: `[id, data, attempt, group, timeoutMs, failuresLeft]`. */
   readonly taken: TakenJob
+  /** The id of the request to the leader in which the worker took this job. */
   readonly turn: string
   /** A context of its own, because `AsyncLocalStorage.enterWith` changes the context in which it is called. */
   readonly scope: AsyncResource
@@ -74,7 +84,10 @@ export class JobAttempt {
   #phase: 'new' | 'running' | 'over' = 'new'
   #revokedAs: Revocation[2] | undefined
 
-  /** @param ended Called once, and again if the handler succeeds after its lease and its grace have ended. */
+  /**
+   * @param ended Called once with the outcome. It is called a second time if the handler succeeds after its lease and its grace
+   * period have ended.
+   */
   constructor(
     deps: AttemptDeps,
     taken: TakenJob,
@@ -110,7 +123,7 @@ export class JobAttempt {
     void this.scope.runInAsyncScope(this.#run, this)
   }
 
-  /** The handler has returned, or waits for the first time. */
+  /** Call when the handler has returned, or has to wait for the first time. */
   started(): void {
     this.#deps.starter.stopwatches.charge(this.#watch, 'start')
   }
@@ -120,7 +133,7 @@ export class JobAttempt {
     if (this.#phase === 'new') this.#end({ outcome: 'unstarted' })
   }
 
-  /** The attempt ends when the handler returns, or after its grace. */
+  /** Aborts the handler's signal. The attempt ends when the handler returns, or after the grace period. */
   abort(reason: unknown, cause: AbortCause): void {
     this.withdraw()
     if (this.#phase === 'over') return
@@ -135,7 +148,10 @@ export class JobAttempt {
     })
   }
 
-  /** A replacement, or the next job of a group, must not overlap with this handler. After the grace, only `hung` is called. */
+  /**
+   * Aborts the attempt because its job was cancelled or replaced. A replacement, or the next job of a group, must not overlap
+   * with this handler. In those cases the attempt stays open after the grace period, and `hung` is called instead.
+   */
   revoke(explanation: Revocation[2], hung: () => void): void {
     this.withdraw()
     if (this.#phase === 'over' || this.#revokedAs === explanation) return
@@ -179,7 +195,7 @@ export class JobAttempt {
       if (isOverdue) this.#timeOut()
       const sawLockLoss = locks.hasAnySince(mark) && !this.#lease.isLive()
       const isDone = !isOverdue && !sawLockLoss && (this.#maySucceed() || this.#missedStop())
-      // The next attempt may lose its lock too, so this one has to count.
+      // A lost lock counts as a failed attempt, because every further attempt might lose its lock too.
       const lockLoss = locks.ofLockTakenSince(mark)
       if (isDone && lockLoss !== undefined) throw lockLoss
       this.#end(isDone ? this.#completion(value) : this.#abortedEnding())
@@ -193,7 +209,7 @@ export class JobAttempt {
     return this.#aborted === undefined || (this.#aborted.cause === 'lease' && !this.#signal?.isSeen)
   }
 
-  /** The handler knows nothing of the stop's abort, and its job has not been handed back yet. */
+  /** True if a shutdown has aborted the signal, but the handler has not noticed, and its job has not been handed back yet. */
   #missedStop(): boolean {
     return this.#aborted?.cause === 'stop' && this.#phase === 'running' && !this.#signal?.isSeen
   }
@@ -245,7 +261,7 @@ export class JobAttempt {
 
   #openActivity(): AttemptActivity | undefined {
     if (this.#phase === 'over') return undefined
-    // Both came with level 8.
+    // `hasHandBack` stands in for feature level 8, which progress and logs need too.
     if (!this.#lease.hasHandBack)
       return void this.#deps.warn(
         'level',
@@ -257,6 +273,7 @@ export class JobAttempt {
     return this.#activity
   }
 
+  /** Implements `job.commit`: collects kv checks and writes, which are sent with the job's completion. */
   #stage(changes: Parameters<typeof keyChangesOf>[1]): void {
     const label = `queue ${this.#deps.queue}: commit`
     if (this.#phase === 'over' && (this.#aborted === undefined || this.#aborted.cause === 'over')) {

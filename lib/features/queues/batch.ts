@@ -1,4 +1,4 @@
-/** How the parts of a request are gathered. */
+/** Helpers that batch queue operations into requests to the leader, within the limits on items and bytes. */
 
 import { queueMicrotask, realTimers } from '../../base/timers.js'
 import { transactionBytesMax } from '../../model/apps/kv.js'

@@ -1,4 +1,7 @@
-/** The public `queues` object. */
+/**
+ * The client side of `cluster.queues`, which inspects and administers job queues. Adding and running jobs is done through
+ * `skein/queue`.
+ */
 
 import { unpackData } from '../../base/wire/app-data.js'
 import type { ClientCalls } from '../../control/client/calls.js'
@@ -9,7 +12,7 @@ import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/cal
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 
-/** A million jobs take a thousand commands. */
+/** The default timeout of `retry` and `purge`. A million jobs take a thousand commands. */
 const bulkDeadlineMs = 300_000
 
 export function queuesClient({ call }: ClientCalls): Pick<Cluster, 'queues'> {
@@ -44,7 +47,7 @@ export function queuesClient({ call }: ClientCalls): Pick<Cluster, 'queues'> {
       if (typeof force !== 'boolean') throw invalidOption('force', 'queues.cancel: force: expected true or false', force)
       const cancelled = await call('queues.cancel', { queue, ids }, o, { own: ['force'] })
       if (!force) return cancelled
-      // A worker hears of a cancel only while its hold exists, so ending the hold is a second step.
+      // A worker is notified of a cancellation only while it holds the job, so the job is taken from it in a second step.
       const second = { ...o, ...(requestId !== undefined && { requestId: `${requestId}!` }) }
       return Math.max(cancelled, await call('queues.cancel', { queue, ids, force }, second, { own: ['force'] }))
     },
@@ -87,7 +90,10 @@ function withAllCounts(status: QueueStatus): QueueStatus {
   return { ...status, counts: { ...status.counts, cancelled: status.counts.cancelled ?? 0 } }
 }
 
-/** Rejects an id in the place of the options, which would otherwise choose all jobs. */
+/**
+ * Applies the long default timeout. Also rejects an id that is passed instead of the options, which would otherwise select all
+ * jobs.
+ */
 function patient(name: string, o: Call | undefined): Call {
   if (typeof o !== 'object' || Array.isArray(o)) rejectUnknownOptions(name, o === undefined ? o : String(o), ['ids'])
   return { ...o, deadlineMs: o?.deadlineMs ?? bulkDeadlineMs }

@@ -1,4 +1,4 @@
-/** Turns what a handler threw into the text that is kept with its job. Pure. */
+/** Formats what a queue handler threw as the message and stack that are stored with its job. Pure. */
 import { inspect } from 'node:util'
 import { handlerStack } from '../../base/async/handler-group.js'
 import { isError } from '../../base/errors.js'

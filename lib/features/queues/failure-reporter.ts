@@ -1,4 +1,7 @@
-/** Tells the log and `onFailed` of a worker's failed attempts, after the cluster has heard of them. */
+/**
+ * Logs a queue worker's failed attempts and calls the app's `onFailed`, after the failure has been reported to the cluster. A job
+ * is dead when it will not be retried.
+ */
 import { isError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { unpackData } from '../../base/wire/app-data.js'
@@ -22,7 +25,10 @@ export class FailureReporter {
     this.#deps = deps
   }
 
-  /** @param lateReport Given if the lease was lost before the cluster responded. Only the job's record then says what counted. */
+  /**
+   * @param lateReport Given if the lease was lost before the cluster responded. The job's stored record is then read to learn
+   * whether the job is dead.
+   */
   ended(attempt: JobAttempt, ending: AttemptOutcome, lateReport?: Promise<unknown>): void {
     if (isFailure(ending)) {
       const failuresLeft = ending.outcome === 'final' ? 1 : attempt.taken[5]
@@ -44,7 +50,7 @@ export class FailureReporter {
     await this.#report(attempt, attempt.error, isDead)
   }
 
-  /** Only the job's record says whether its commit was refused. */
+  /** Reports a failure if the cluster rejected the kv changes of `job.commit`. Only the job's stored record shows that. */
   async #checkCommit(attempt: JobAttempt): Promise<void> {
     const stored = await this.#storedError(attempt)
     if (stored?.reason === 'commit')

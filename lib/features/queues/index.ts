@@ -1,5 +1,6 @@
 /**
- * queue: an app's side of the job queues, and the entry `skein/queue`.
+ * queue: the entry point `skein/queue`, with which an app adds jobs to durable queues and runs workers for them. Jobs are stored
+ * in the replicated cluster state. A worker holds its jobs under a lease, so they go to another worker if its process dies.
  * @module
  */
 export { FinalError } from './final-error.js'

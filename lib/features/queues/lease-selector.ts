@@ -11,8 +11,12 @@ export interface ChosenLease {
   readonly forMs?: number
 }
 
+/** How long a blocked event loop or a rejected lease affects the choice. */
 const retentionMs = 600_000
-/** Long enough to take the jobs that need the lease. Any other job that is taken meanwhile moves later after a partition. */
+/**
+ * How long a longer lease is used on request: enough to take the jobs that need it. Any other job that is taken meanwhile fails
+ * over more slowly after a partition.
+ */
 const requestedMs = 1_000
 
 export class LeaseSelector {

@@ -8,7 +8,7 @@ import { QueueController, type QueueControllerDeps } from './leader/queue-contro
 import { jobScheduleController } from './schedules/controller.js'
 import { scheduleHandlers } from './schedules/handlers.js'
 
-/** Job queues, their workers and their schedules. */
+/** The manager side of job queues and their schedules. `handover` passes recent job events on to the next leader. */
 export function queuesManager(deps: FeatureDeps & Pick<QueueControllerDeps, 'leaseLeftMs'>) {
   const queues = termSlot<QueueController>(deps)
   const handover = new BacklogHandover(

@@ -1,4 +1,7 @@
-/** The public `Queue` object. */
+/**
+ * The public `Queue` object, with which an app adds jobs, awaits their results and starts workers. It validates and encodes the
+ * arguments in the app's process; the jobs themselves are stored by the managers.
+ */
 import { customAlphabet } from 'nanoid'
 import { awaitStop } from '../../base/async/handler-group.js'
 import { timerMaxMs } from '../../base/clock.js'
@@ -40,7 +43,10 @@ import { addChannel, traced } from './tracing.js'
 import type { AddedJob, JobDefaults, JobKeys, Queue, QueueCall, QueueWorker, ResultOptions, WorkOptions } from './types.js'
 import { JobWorker, type JobWorkerSettings } from './worker.js'
 
-/** 82 bits. A collision with any of a million kept jobs would drop the new job, so the 62 bits of other ids are too few. */
+/**
+ * Job ids have 82 random bits. A collision with any of a million retained jobs would drop the new job, so the 62 bits of skein's
+ * other ids are too few.
+ */
 const newId = customAlphabet('0123456789abcdefghijklmnopqrstuvwxyz', 16)
 const encodedPerTick = 10 * jobsPerCommand
 const addOptions = [...jobOptions, 'checks', 'writes', ...sharedOptions]
@@ -68,6 +74,7 @@ export function createQueue<Data = unknown, Result = unknown>(
   if (holder === undefined) throw unexpectedOptionError('createQueue', 'cluster', 'expected a peer or a client', typeof cluster)
   const label = `queue ${nameOf('createQueue', 'name', name)}`
   rejectUnknownOptions(label, defaults, defaultOptions)
+  /** Called only to validate the defaults. */
   newJobOf(label, undefined, {}, defaults, 'id')
   const [{ queues }, adder, results] = [cluster, new JobAdder(holder.deps, name), new JobResults(holder, name)]
   const [addLabel, manyLabel] = [`${label}: add`, `${label}: addMany`]

@@ -14,7 +14,7 @@ import { afterMicrotasks } from './batch.js'
 
 interface Wait {
   readonly id: string
-  /** See `versions` of `queues.results`. */
+  /** The log index of the caller's add, which distinguishes jobs that reuse an id. 0 if it is unknown. */
   readonly version: number
   stream?: Stream
   resolve(result: unknown): void

@@ -1,6 +1,7 @@
 /**
- * Starts the handlers of all workers of a process, one after another. Each runs until it waits for I/O before the next begins,
- * so its time limit does not count its neighbours' work. After busy handlers, the event loop gets time to renew leases.
+ * Starts the job handlers of all queue workers in a process, one after another. Each runs until it waits for I/O before the next
+ * begins, so that its timeout does not include the others' work. After CPU-heavy handlers, it yields to the event loop so that
+ * leases can be renewed.
  */
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
@@ -9,13 +10,18 @@ import { Stopwatches } from './stopwatches.js'
 
 export interface AttemptStart {
   readonly attempt: { start(): void; started(): void }
-  /** Asks the leader something. A renewal that was sent earlier has its response by then. Never rejects. */
+  /**
+   * Makes a request to the leader. When it resolves, any lease renewal that was sent earlier has its response too. Never rejects.
+   */
   readonly roundTrip: () => Promise<unknown>
 }
 
-/** The loop turns after this much work. Each turn costs a millisecond, and splits the reports of quick jobs. */
+/** Yields to the event loop after this much work. Each yield costs a millisecond, and splits the reports of quick jobs. */
 const yieldAfterMs = 50
-/** A renewal needs several turns, so a round trip follows this much work. It must be well below the shortest lease. */
+/**
+ * A renewal needs several turns of the event loop, so a full round trip is awaited after this much work. It must be well below
+ * the shortest lease.
+ */
 const roundTripAfterMs = 250
 
 const starters = new WeakMap<Clock, AttemptStarter>()

@@ -1,9 +1,15 @@
-/** Times the attempts of a process that have a limit. Time for which one handler blocks the event loop does not count for the others. */
+/**
+ * Measures how long queue handlers have run, for their timeouts. Time during which one handler blocks the event loop is
+ * "excused": it does not count against the other handlers of the process.
+ */
 import type { Clock } from '../../base/clock.js'
 
 export interface Stopwatch {
   readonly startMs: number
-  /** The excused time that this attempt cannot claim: from before its start, or of its own making. */
+  /**
+   * The part of the total excused time that does not apply to this attempt, because it came before its start or the attempt
+   * caused it.
+   */
   ownMs: number
 }
 
@@ -36,7 +42,10 @@ export class Stopwatches {
     return { startMs: this.#checkedMs, ownMs: this.#excusedMs }
   }
 
-  /** A handler has just run: from its start until it waits, or from an unknown moment until it returns. */
+  /**
+   * Attributes the latest blocking to a handler that has just run: from its start until its first wait, or from an unknown moment
+   * until it returned.
+   */
   charge(watch: Stopwatch | undefined, from: 'start' | 'unknown'): void {
     const blockedMs = this.#blockedMs(from === 'start' ? 0 : 2 * tickMs)
     this.#excusedMs += blockedMs
@@ -53,7 +62,7 @@ export class Stopwatches {
     return this.#clock.now() - startMs - Math.min(this.#excusedMs - ownMs, excusedMsMax)
   }
 
-  /** Any handler may have blocked between two waits, so each bears an equal share. */
+  /** Accounts for blocking whose cause is unknown. Any running handler may have caused it, so each is charged an equal share. */
   #share(): void {
     if (this.#watches > 0) this.#excusedMs += this.#blockedMs(2 * tickMs) * (1 - 1 / this.#handlers)
   }

@@ -153,7 +153,10 @@ export interface Job<Data = unknown> {
   readonly attempt: number
   /** The job's group. Undefined if it has none. */
   readonly group: string | undefined
-  /** Aborts when the job is cancelled or replaced, and before it can go to another worker. A handler that sees this completes nothing. */
+  /**
+   * Aborts when the job is cancelled or replaced, and before it can go to another worker. Once the handler has noticed the abort,
+   * returning no longer completes the job.
+   */
   readonly signal: AbortSignal
   /**
    * Stages changes of `kv`. They commit together with the job's completion, once the handler has returned. If a check fails

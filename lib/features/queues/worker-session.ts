@@ -1,4 +1,9 @@
-/** A worker's time under one lease. One exchange is in flight at a time: it reports the ended attempts and takes the next jobs. */
+/**
+ * Takes and runs a queue worker's jobs under one lease, in the app's process. A new lease starts a new session.
+ * The session talks to the leader in exchanges, one at a time. Each is a single request that reports the finished attempts and
+ * takes jobs for the free concurrency slots. A "turn" is the id of an exchange. The next turn is announced in advance, so that
+ * the leader can take jobs for it early.
+ */
 import { whenAborted } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
@@ -25,7 +30,7 @@ export interface WorkerSessionDeps extends AttemptDeps, Pick<HolderDeps, 'random
   /** The worker's sessions, which share its slots. Only the newest takes jobs. */
   readonly sessions: ReadonlySet<WorkerSession>
   readonly failures: FailureReporter
-  /** Takes the ends that the lease can no longer report. Never rejects. */
+  /** Reports outcomes after the lease has been lost. Never rejects. */
   readonly reportLate: (ends: readonly EndedAttempt[], after?: Promise<void>) => Promise<void>
 }
 
@@ -50,12 +55,17 @@ export class WorkerSession {
   readonly #mayBlock: boolean
   readonly #sender: ActivitySender
   readonly #running = new Set<JobAttempt>()
-  /** The revoked attempts in `#running` that ignore their signals. They keep their holds, but not their slots. */
+  /**
+   * The cancelled or replaced attempts in `#running` that ignore their signals. They still hold their jobs, but no longer occupy
+   * a slot.
+   */
   readonly #hung = new Set<JobAttempt>()
   readonly #reports: Report[] = []
   readonly #done = deferred()
   readonly #unlisten: () => void
-  /** By job. A revocation can overtake the response that brings its job. */
+  /**
+   * The leader's notices of cancelled or replaced jobs, by job id. A notice can arrive before the response that delivers its job.
+   */
   #revoked: ReadonlyMap<string, Revocation> | undefined
   #exchangeCount = 0
   /** The jobs that the exchange in flight may bring. */
@@ -79,7 +89,7 @@ export class WorkerSession {
       : whenAborted(lease.signal, () => this.abort(lease.signal.reason, 'lease'))
   }
 
-  /** False below level 8. */
+  /** Whether the leader is told that handlers may block the lease's renewal. Always false below feature level 8. */
   get mayBlock(): boolean {
     return this.#mayBlock && this.lease.hasHandBack
   }
@@ -102,6 +112,7 @@ export class WorkerSession {
     return this.#done.promise
   }
 
+  /** Handles a notice from the leader, which says whether jobs are ready and which are revoked. `true` simply wakes the session. */
   receive(notice: WorkerNotice): void {
     if (typeof notice === 'object') {
       this.#revoked = new Map(notice.revoked.map((each) => [each[0], each]))
@@ -163,7 +174,8 @@ export class WorkerSession {
     try {
       const request = { queue, lease: this.lease.id, worker: this.id, turn, ends, take, ...(this.mayBlock && mayBlock) }
       const notes = reports.flatMap(({ update }) => update ?? [])
-      // Only a leader of level 8 tells a worker of the jobs that its predecessor has taken early.
+      // Early takes need feature level 8 (`hasHandBack`). An older leader would not tell a worker about the jobs that its
+      // predecessor took early.
       const nextTurn = this.lease.hasHandBack ? `${this.id}.${this.#exchangeCount}` : undefined
       const ignorable = markIgnorable({ ...(notes.length > 0 && { notes }), ...(nextTurn !== undefined && { nextTurn }) })
       const jobs = await this.lease.call('queues.exchange', { ...request, ...ignorable })
@@ -173,7 +185,7 @@ export class WorkerSession {
       for (const { attempt, end } of reports) this.#deps.failures.ended(attempt, end)
       for (const [at, job] of jobs.entries()) this.#start(job, turn, at < take)
     } catch (error) {
-      // Renewals would keep the unreported jobs for ever.
+      // Give up the lease, because renewing it would hold the unreported jobs for ever.
       const message = `the lease is lost: the report of queue ${queue} was refused: ${messageOf(error)}`
       void this.lease.close(new SkeinError('ERR_SKEIN_LEASE_LOST', message, { leaseMs: 0 }, { cause: error }))
       this.#reportLate(reports)
@@ -189,7 +201,8 @@ export class WorkerSession {
   #reportLate(reports: readonly Report[]): void {
     const [{ reportLate, failures, clock }, ends] = [this.#deps, reports.map(({ end }) => end)]
     void reportLate(ends.filter(({ outcome }) => outcome === 'completed'))
-    // A failure follows the end of the lease, because that decides whether the job is dead. Any outcome ends a reservation.
+    // Other outcomes are reported only after the lease is closed, because its end decides whether the job is dead. A worker that
+    // may block reports all of them, since any outcome frees a job that is reserved for it.
     const others = ends.filter((end) => (this.mayBlock ? end.outcome !== 'completed' : isFailure(end)))
     const reported = settlesWithin(reportLate(others, this.lease.close(undefined)), clock, lateReportMs)
     for (const { attempt, end } of reports) failures.ended(attempt, end, reported)
@@ -218,7 +231,7 @@ export class WorkerSession {
     const own = 3 * (id.length + (ending.error?.length ?? 0) + (ending.stack?.length ?? 0)) + (ending.result?.length ?? 0)
     this.#running.delete(attempt)
     this.#hung.delete(attempt)
-    // The end may reach a leader that has not heard of the progress.
+    // The outcome may reach a new leader, which does not have the job's progress.
     attempt.activity?.resendProgress()
     const [end, last] = [{ id, turn: attempt.turn, ...ending }, attempt.activity?.unconfirmed()]
     this.#reports.push({

@@ -1,4 +1,8 @@
-/** Keeps a worker under a lease and connected to the leader, and stops it gracefully. */
+/**
+ * The worker behind `queue.work`, in the app's process. It obtains a lease, runs a session that takes jobs under it, and passes
+ * the leader's notices to that session. It starts a new session when the lease is lost or a longer one is needed, and stops
+ * gracefully.
+ */
 import { abortable, whenAborted } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import { HandlerGroup } from '../../base/async/handler-group.js'
@@ -30,9 +34,12 @@ export interface JobWorkerSettings extends Pick<AttemptDeps, 'queue' | 'handler'
 
 /** How long a stop waits for the response to its last report. Without a response, the jobs are freed when the lease ends. */
 const farewellMs = 1_000
-/** A thousand jobs may fail in a second. Their errors are kept with them. */
+/** Rate-limits warnings, because a thousand jobs may fail in a second. Their errors are stored with the jobs anyway. */
 const warnEveryMs = 1_000
-/** A lease's timer is this late only after a block or a pause. In a partition it fires on time. */
+/**
+ * A lease's expiry timer is this late only if the event loop was blocked or the process paused. In a network partition it fires
+ * on time.
+ */
 const blockedMs = 250
 
 export class JobWorker {
@@ -168,7 +175,7 @@ export class JobWorker {
       concurrency,
       ...(wasBlocked && lease.hasHandBack && markIgnorable({ wasBlocked })),
     }
-    // A cluster below level 6 refuses this, and then takes the worker for idle.
+    // Links the lease to this process's task. A cluster below feature level 6 rejects this, and then treats the worker as idle.
     if (deps.task !== undefined) lease.call('leases.setTask', { lease: lease.id, task: deps.task }).catch(() => undefined)
     try {
       await lease.follow('queues.follow', request, done.signal, receive)

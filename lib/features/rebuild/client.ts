@@ -1,3 +1,7 @@
+/**
+ * The client side of `cluster.rebuild`: disaster recovery, which restores volumes from an off-site backup. A rehearsal is a test
+ * restore, whose services stay paused until they are started.
+ */
 import type { ClientDeps } from '../../control/client/calls.js'
 import { refOf } from '../../model/service-ref.js'
 import { signalOf } from '../../protocol/contract/call-options.js'

@@ -1,3 +1,8 @@
+/**
+ * The manager side of a rebuild (disaster recovery from an off-site backup) and of a rehearsal (a test restore with paused
+ * services). It plans which node receives each volume. A lost binding is the record of a volume whose data has not been restored
+ * yet.
+ */
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { managerFeature } from '../../control/manager/feature.js'
@@ -15,10 +20,9 @@ import { stacksInRebuild } from '../../protocol/store/resources/stack/queries.js
 import { rehearsalWarning } from '../backup/restore-warnings.js'
 import { planRebuild, type RebuildHost } from './placement.js'
 
-/** The survey starts a container. */
+/** The timeout for measuring a node's free disk space, which starts a container. */
 const surveyWithinMs = 50_000
 
-/** The placement of a rebuild's volumes, and rehearsals. */
 export function rebuildManager(deps: FeatureDeps) {
   const { store, writer } = deps
   const handlers: Handlers<keyof typeof rebuildMethods> = {

@@ -1,4 +1,7 @@
-/** Names the volumes that a rebuild restores from an older backup, only because a newer one lacks some other volume. */
+/**
+ * Disaster recovery uses the newest complete backup (a "run") by default. A newer backup that lacks one volume may still have
+ * fresher data for the others, and these functions warn about that.
+ */
 
 import { isOneOf } from '../../base/errors.js'
 import { ageText } from '../../model/data/transfer.js'

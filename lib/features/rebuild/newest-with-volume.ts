@@ -1,4 +1,4 @@
-/** Chooses the backup from which one volume is restored. */
+/** Chooses the off-site backup (a "run") from which a single volume is restored. */
 
 import { isOneOf } from '../../base/errors.js'
 import { damagedName } from '../backup/off-site/layout.js'

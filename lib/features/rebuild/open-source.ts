@@ -1,4 +1,4 @@
-/** Opens the run that a restore reads. */
+/** Opens the off-site backup (a "run") that a restore reads, and derives the volume archives and the warnings from it. */
 
 import type { Clock } from '../../base/clock.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
@@ -32,7 +32,10 @@ export function archiveOf(
   )
 }
 
-/** The name that `volumes.import` takes in the volume's namespace. What a removed namespace has left keeps its full name. */
+/**
+ * The name that `volumes.import` takes in the volume's namespace. A volume left over from a removed namespace keeps its full
+ * name.
+ */
 export function importedAs({ namespace, name, binding }: ManifestVolume): string {
   return namespace === undefined ? binding : name
 }
@@ -41,7 +44,7 @@ export function skippedBackupWarnings({ name, passedOver }: OpenedBackup): reado
   return passedOver.map((newer) => `the newer backup ${newer.name} is ${newer.state}, so ${name} is restored`)
 }
 
-/** What an operator should know before the run founds a cluster. */
+/** What an operator should know before a new cluster is bootstrapped from the backup. */
 export function warningsOf(run: OpenedBackup): readonly string[] {
   const { missing, leftOut, skipped = [] } = run.manifest
   return [

@@ -1,4 +1,9 @@
-/** Decides on which node each volume of a rebuild is restored. Pure. */
+/**
+ * Decides on which node each volume is restored in a rebuild (disaster recovery from an off-site backup). Pure.
+ *
+ * A binding records where a volume or host directory is, and is "lost" until its data is restored. Its source is the volume's
+ * name or path on the host. A slot is one replica of a service.
+ */
 
 import { formatMemory } from '../../base/text/size-text.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
@@ -19,17 +24,17 @@ import { dataOfTask, namespaceOfData, volumeOwnerOf } from '../../protocol/store
 import type { StoreView } from '../../protocol/store/view.js'
 import { bindingsOfPath, tiedTo } from '../../scheduler/index.js'
 
-/** An archive of the run. It also holds the bindings whose paths lie in its directory. */
+/** One archive in the backup. It also covers the bindings whose paths are inside its directory. */
 export interface BackupArchive {
   readonly binding: string
   /** In the old cluster. */
   readonly nodeName: string
   readonly sizeBytes: number
-  /** Sent files that no task had changed. Another slot's copy of them can stand in. */
+  /** True for uploaded files that no task had changed. Another slot's copy of them can be used instead. */
   readonly isUnchanged: boolean
 }
 
-/** What a node's engine has answered. */
+/** What a node's Docker engine has reported. */
 export interface RebuildHost {
   /** The sources of lost bindings under which the node has a volume, or a directory with content. */
   readonly found: readonly string[]
@@ -48,7 +53,7 @@ interface Group {
   readonly nodelessStack?: string
 }
 
-/** A node, with the data that has returned to it or is planned for it. */
+/** A candidate node, with the data that has been restored to it or is planned for it. */
 interface Site {
   readonly node: Node
   readonly machine: RebuildHost | undefined
@@ -74,7 +79,8 @@ export function planRebuild(
   // What a removed slot or service has left must not take the path or the space of data that a task waits for.
   const groupRank = (group: Group) => (ownNamesOf(group).length === 0 ? 2 : group.names.some((name) => mounted.has(name)) ? 0 : 1)
   const rankOf = (group: Group) => (groupRank(group) === 1 ? Math.min(...group.names.map((name) => returnRank(view, name))) : 0)
-  // Data that has a node of its own name goes first, then the data with the fewest choices, then the largest. Unchanged files come last.
+  // Within a rank, data whose old node name still exists is placed first, then the data with the fewest possible nodes, then the
+  // largest. Unchanged files come last.
   const groups = lost
     .map((group) => withItsStack(view, group, stacks))
     .map((group) => ({ group, rank: rankOf(group), choices: view.nodeByName(group.oldNode) ? 0 : fitting(group).length }))
@@ -112,7 +118,10 @@ export function planRebuild(
   return { volumes, ...(stacks.length > 0 && { stacks }), unmet: unmetConstraints(view) }
 }
 
-/** A stack keeps a node of its old name. Otherwise it goes where all its services and data fit. */
+/**
+ * Places the stacks in Compose mode. Each goes to the node with its old node's name, or else to one where all its services and
+ * data fit.
+ */
 function placeStacks(view: StoreView, lost: readonly Group[], sites: readonly Site[]): readonly StackPlacement[] {
   const hasNode = ({ node }: StackNode): number => Number(view.nodeByName(node) !== undefined)
   const stacks = stacksInRebuild(view).toSorted((a, b) => hasNode(b) - hasNode(a))
@@ -162,7 +171,7 @@ function reserve(site: Site, group: Group): void {
   site.oldNodes.add(group.oldNode)
 }
 
-/** The bindings of the slots that the services will fill. Parked slots return first. */
+/** The bindings of the slots that the services will fill. Parked slots, which have data but no task, are filled first. */
 function mountedData(view: StoreView): ReadonlySet<string> {
   const slots = slotsWithData(view).filter(({ service, specVersion, slot }) => {
     const replicas = Math.max(1, view.spec(service, specVersion)?.mode.replicas ?? 0)
@@ -190,7 +199,7 @@ function siteOf(
   return { node, machine: machines.get(node.id), planned: [], sources, oldNodes }
 }
 
-/** A slot ties the data that it mounts, including the paths that it only reads. */
+/** Groups the lost data. Everything that one slot mounts must go to the same node, including the paths that it only reads. */
 function groupsOf(view: StoreView, archives: readonly BackupArchive[]): readonly Group[] {
   const sets = slotsWithData(view)
     .map((slot) => dataOfTask(view, slot).flatMap(({ name, binds }) => (binds ? name : bindingsOfPath(view, name).slice(0, 1))))
@@ -212,7 +221,7 @@ function groupsOf(view: StoreView, archives: readonly BackupArchive[]): readonly
   return groups
 }
 
-/** Data that a machine still has may be newer than the run, so only an operator chooses between them. */
+/** Returns a message if a host still has this data. It may be newer than the backup, so an operator must choose between them. */
 function existingData(view: StoreView, { names }: Group, sites: readonly Site[]): string | undefined {
   for (const { node, machine, sources } of sites) {
     const isForeign = (source: string): boolean =>

@@ -1,4 +1,7 @@
-/** Restores one project file or directory of a run, if its stack's node lacks it. */
+/**
+ * Restores one project path (a file or directory that a stack mounts from its project directory) from an off-site backup, or
+ * "run". The client streams it to the stack's node, but only if it is missing there.
+ */
 
 import { type ClientCalls, callsOver } from '../../control/client/calls.js'
 import { callerIn } from '../../control/client/namespaces.js'
@@ -10,7 +13,7 @@ import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
 import type { SavedFiles } from '../backup/off-site/manifest.js'
 import type { OpenedBackup } from '../backup/off-site/read-run.js'
 
-/** The last piece waits for the node's disk. */
+/** The timeout of each call. It is long because the last one waits for the node's disk. */
 const stepMs = 600_000
 
 interface FilesRestore {
@@ -35,7 +38,8 @@ export async function restoreFiles(
   const { node, offset: first, warnings = [] } = await call('stacks.openFiles', { stack, path, isNamed, ...(to && { to }) }, step)
   for (const text of warnings) warn?.(text)
   if (first === undefined) return { node, isWritten: false }
-  // The node had these links itself. With an empty index, nothing on the node is removed.
+  // Symlinks that point outside are allowed, because they came from the node itself. With an empty index, nothing on the node is
+  // removed.
   const rules = { allowsOutsideLinks: true, destination: { isSent: false, mayBeFile: true } }
   const changes = changesOfTar(run.files(files, signal), new RemoteIndex(), rules)
   let offset = first

@@ -1,4 +1,7 @@
-/** Imports one volume of a run. Loaded on first use. */
+/**
+ * Implements `rebuild.restoreVolume` in the client: finds one volume or project path in an off-site backup (a "run"), and imports
+ * it into the cluster. Loaded on first use.
+ */
 
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { ClientDeps } from '../../control/client/calls.js'
@@ -53,11 +56,11 @@ export async function restoreVolume(
   for (const each of filesIn(run.manifest).filter(({ services }) => services.some((own) => volume.services.includes(own))))
     await restoreAwaited(deps, run, each, { ...o, signal })
   const archive = archiveOf(run, holder, signal, warn)
-  // The tasks made these links themselves.
+  // Symlinks that point outside the volume are allowed, because the tasks created them.
   return await cluster.volumes.import(importedAs(volume), archive, { ...o, signal, outsideLinks: true })
 }
 
-/** The project files that the volume's stack waits for. They never keep the volume from being restored. */
+/** Restores project files that the volume's stack is waiting for. A failure never prevents the restore of the volume. */
 async function restoreAwaited(deps: ClientDeps, run: OpenedBackup, files: SavedFiles, { to, signal, onWarning }: ImportCall) {
   try {
     await restoreFiles(deps, run, files, { to, isNamed: false, signal, warn: warnerOf({ onWarning }, 'files') })

@@ -1,4 +1,8 @@
-/** Brings back the data of a rebuild. The bindings record what has returned, so any caller can go on. Loaded on first use. */
+/**
+ * Restores all volumes and project files in a rebuild (disaster recovery from an off-site backup, or "run"). The client
+ * repeatedly asks the leader for a placement plan, and imports whatever has a node. The cluster records what is restored, so any
+ * client can resume. Loaded on first use.
+ */
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -23,7 +27,7 @@ const pauseMs = { first: 500, most: 10_000 }
 /** A failed import has often sent gigabytes, and is repeated only after this time. */
 const retryMs = 30_000
 const planWithinMs = 120_000
-/** The second import hides the first one's waits for containers. Each holds some objects in memory. */
+/** A second import makes progress while the first waits for containers. Each buffers a few backup objects in memory. */
 const importsAtOnce = 2
 
 interface Failure {
@@ -33,7 +37,7 @@ interface Failure {
 
 interface Step {
   readonly volume: VolumePlacement
-  /** Resolves with whether data has returned. */
+  /** Resolves with true if data was restored. */
   restore(flow: Workflow<RebuildEvent>, run: OpenedBackup, volume: VolumePlacement): Promise<boolean>
 }
 
@@ -58,7 +62,7 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
       'this cluster was not restored from an off-site backup; `skein volume restore NAME --from URL` restores one volume'
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rebuild', reason: 'not-applicable' })
   }
-  // A finished rebuild must not depend on its target any more.
+  // If nothing is left to restore, the backup is not opened, so its storage need not be reachable.
   const run = status.waiting === 0 ? undefined : await openSource(flow.name, { ...source, run: status.run }, flow.clock)
   const archives = (run?.manifest.volumes ?? []).flatMap(({ binding, nodeName, sizeBytes, archive, isUnchanged = false }) =>
     archive === undefined ? [] : { binding, nodeName, sizeBytes, isUnchanged },
@@ -71,7 +75,8 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
     const isDue = (each: VolumePlacement) => each.to && (failures.get(keyOf(each))?.retryAtMs ?? 0) <= flow.clock.now()
     const left = [...stacks, ...plan.volumes].filter(({ to }) => to === undefined)
     const steps = stacks.flatMap(stepsOf)
-    // A volume's directory may lie inside a project directory, which would then no longer be missing.
+    // Stacks are restored first. A volume's directory may be inside a project directory, which would otherwise already exist and
+    // be skipped.
     const first = steps.filter(({ volume }) => isDue(volume))
     const due = first.length > 0 ? first : plan.volumes.filter(isDue).map((volume) => ({ volume, restore: importVolume }))
     // A stack's steps change the plan at once, so it is shown before the first of them only.
@@ -98,13 +103,16 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
         }
       }
     }
-    // Two stacks may share a project path.
+    // The steps of stacks run one at a time, because two stacks may share a project path.
     await Promise.all(Array.from({ length: first.length > 0 ? 1 : importsAtOnce }, work))
     flow.throwIfAborted()
   }
 }
 
-/** A node that has only just joined or restarted has not reported its engine yet. Its data must not go to another node. */
+/**
+ * Waits until `least` nodes are ready and none is in an unknown state. A node that has just joined or restarted has not reported
+ * its engine yet, and its data must not go to another node.
+ */
 async function awaitNodes(flow: Workflow, least: number, rest: (ms: number) => Promise<void>): Promise<void> {
   for (; least > 0; await rest(pauseMs.first)) {
     const { items } = await flow.cluster.nodes.list(flow.call)
@@ -140,7 +148,7 @@ async function importVolume(flow: Workflow<RebuildEvent>, run: OpenedBackup, vol
   if (entry === undefined) throw lacking(name)
   const onBytes = (doneBytes: number) => flow.emit({ type: 'bytes', volume, doneBytes, totalBytes: entry.sizeBytes })
   if (isShared) await volumes.remove(name, { force: true, signal, onWarning })
-  // Without `force`, data that has returned meanwhile is refused.
+  // Without `force`, the import is rejected if the data has been restored meanwhile.
   else
     await volumes.import(name, archiveOf(run, entry, signal, warnerOf(flow.call, 'backup')), {
       to,

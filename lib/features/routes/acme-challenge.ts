@@ -9,8 +9,11 @@ interface ChallengeResponse {
 }
 
 /**
- * Whether the authority may be asked to fetch a challenge. Just after its restart, a leader's own node still counts as down,
- * although its proxy serves. That proxy would redirect the challenge, so silence never counts as confirmation. Pure.
+ * Decides whether enough of the nodes' proxies serve an ACME http-01 challenge for the certificate authority to be asked to fetch
+ * it. Pure.
+ *
+ * Just after a restart, the leader's own node still counts as down, although its proxy is serving. That proxy would redirect the
+ * challenge, so it has to confirm too.
  */
 export function evaluateChallenge(
   responses: readonly ChallengeResponse[],

@@ -43,25 +43,30 @@ interface Failure {
   readonly retryAtMs: number
   /** The authority's `Retry-After`, which no deploy shortens. */
   readonly notBeforeMs: number
-  /** The versions of the services with the host. */
+  /** The spec versions of the services that route this host, at the time of the failure. */
   readonly versions: string
 }
 
 const hourMs = 3_600_000
 const orderMs = 120_000
 const dnsDefaults = { timeoutMs: 120_000, waitMs: 30_000 }
-/** The subject of the secret that names the DNS record of the running order. A later leader removes a record that was left. */
+/**
+ * Identifies the secret that stores the DNS record of the order in progress, so that a later leader can remove a leftover record.
+ */
 const recordSubject = 'dns-01 record'
 const pollMs = 1_000
 const quotaPollMs = 60_000
 const directoryLabel = 'skein.acme-directory'
 
-/** Orders and renews certificates, and stores them as secrets. Only the leader runs it, so each name is ordered once. */
+/**
+ * Orders and renews the TLS certificates of routes through ACME, and stores them as secrets. Only the leader runs it, so each
+ * host name is ordered once.
+ */
 export class AcmeController {
   readonly loop: ControllerLoop
   readonly #deps: AcmeDeps
   readonly #failures = new Map<string, Failure>()
-  /** The hosts that are due but wait for their namespace's budget, with that namespace. */
+  /** The hosts that are due but whose namespace has used up its order quota, each with that namespace. */
   readonly #spentOf = new Map<string, string>()
   /** The hosts whose renewal a user has asked for. */
   readonly #requested = new Set<string>()
@@ -132,7 +137,10 @@ export class AcmeController {
     return { againMs: Math.max(pollMs, this.#planNext() - clock.wallMs()) }
   }
 
-  /** Browsers reject a staging authority's certificate, which would stay for two months. */
+  /**
+   * Warns if the certificate came from another authority than the configured one. Browsers reject a staging authority's
+   * certificate, which would otherwise stay for two months.
+   */
   #warnOfOtherAuthority(host: string): void {
     const { store, acme, clock, logger } = this.#deps
     if (acme === undefined || this.#checked.has(host)) return
@@ -145,13 +153,17 @@ export class AcmeController {
     )
   }
 
-  /** A host that returns to ACME may still have a certificate from before, and then needs no order. */
+  /**
+   * Ends the interim state of the hosts that already have a valid ACME certificate. A host that returns to ACME may still have
+   * one, and then needs no order.
+   */
   #interimEnds(): readonly Op[] {
     return [...this.#interimHosts()]
       .filter((host) => (readValidity(this.#read(host))?.toMs ?? 0) > this.#deps.clock.wallMs())
       .map((host) => ({ op: 'routes.certified', host }))
   }
 
+  /** The hosts that keep their old certificate, or stay on HTTP, until ACME has issued one. */
   #interimHosts(): ReadonlySet<string> {
     const services = [...this.#deps.store.view().services()]
     return new Set(services.flatMap(({ served }) => served?.certificates?.map(({ host }) => host) ?? []))
@@ -176,13 +188,16 @@ export class AcmeController {
     return namespace === undefined || limit === undefined ? 0 : this.#budget.nextMs(namespace, limit)
   }
 
-  /** Each with its namespace, which is undefined for `default`. */
+  /** The hosts of all routes that use ACME, each with its namespace, which is undefined for `default`. */
   #hosts(): ReadonlyMap<string, string | undefined> {
     const routes = allRoutes(this.#deps.store.view()).filter(({ tls }) => tls === 'acme')
     return new Map(routes.map(({ host, service }) => [host, service.namespace]))
   }
 
-  /** A new version of the service ends the pause, so that a user who has mended the cause need not wait for a day. */
+  /**
+   * When to order next. A new version of the service ends the backoff, so that a user who has fixed the cause need not wait for a
+   * day.
+   */
   #dueMs(host: string): number {
     const failure = this.#failures.get(host)
     if (this.#requested.has(host)) return 0
@@ -300,7 +315,7 @@ export class AcmeController {
   }
 }
 
-/** The option that this manager lacks to order the host's certificate. */
+/** Returns a message if this manager lacks an option that it needs to order the host's certificate. */
 function lackOf(acme: AcmeOptions | undefined, host: string): string | undefined {
   if (acme === undefined) return 'no authority is set; start every manager with --acme-directory, or the option acme'
   if (!isWildcard(host) || acme.dnsCommand !== undefined) return undefined

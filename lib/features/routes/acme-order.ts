@@ -85,7 +85,10 @@ async function load(): Promise<typeof import('acme-client')> {
   }
 }
 
-/** The library's own polling cannot be cancelled, and would keep a stopped peer's process alive. */
+/**
+ * Polls the order until it has this status. The library's own polling cannot be cancelled, and would keep a stopped peer's
+ * process alive.
+ */
 async function reached(status: Order['status'], client: Client, order: Order, deps: OrderDeps): Promise<Order> {
   for (; ; await deps.pause()) {
     const latest = await client.getOrder(order)

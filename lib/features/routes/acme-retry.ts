@@ -1,4 +1,4 @@
-/** When a failed order is tried again. Pure. */
+/** The backoff for failed ACME certificate orders. Pure. */
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
 /**

@@ -30,14 +30,17 @@ interface CanaryWatchDeps extends ControllerDeps {
 
 interface Counted {
   readonly traffic: CanaryTraffic
-  /** The last report of each proxy, also of those that have ended since. */
+  /** The last report of each proxy, including proxies that have exited since. */
   readonly reports: ReadonlyMap<string, CanaryReport>
 }
 
 /** A longer pause lets a bad canary fail more requests. Each round costs a call to every node. */
 const roundMs = 1_000
 
-/** Collects the proxies' counts of requests while any service has a canary. The planner evaluates them. */
+/**
+ * While a service has a canary (a task that tries a new version on a share of the requests), the leader polls the proxies for the
+ * request and error counts of both versions. The rollout planner uses them to promote or fail the canary.
+ */
 export class CanaryWatch {
   readonly loop: ControllerLoop
   readonly #deps: CanaryWatchDeps
@@ -92,7 +95,10 @@ function isCounted(service: Service): boolean {
   return openCanaryOf(service) !== undefined && isUnderWay(service.rollout) && Boolean(service.spec.routes?.length)
 }
 
-/** A manual canary may wait for weeks, and must not make the leader plan every second. */
+/**
+ * True if the canary is due for promotion or has too many errors. Only then is the planner woken, because a manual canary may
+ * wait for weeks.
+ */
 function isDecisive(service: Service, traffic: CanaryTraffic | undefined): boolean {
   const canary = openCanaryOf(service)
   if (canary === undefined || traffic === undefined) return false

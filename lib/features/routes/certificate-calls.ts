@@ -1,4 +1,4 @@
-/** The public `certificates`. */
+/** The client side of `cluster.certificates`: lists the TLS certificates of routes, and requests ACME renewals. */
 
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'

@@ -1,4 +1,4 @@
-/** Evaluates the certificates of routes. */
+/** Parses and validates the TLS certificates of HTTP routes, which are stored as secrets. */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { createSecureContext } from 'node:tls'
@@ -69,14 +69,17 @@ export function readValidity(pem = ''): CertificateValidity | undefined {
   }
 }
 
-/** After two thirds of its lifetime, which leaves a 90-day certificate a month for failed attempts. 0 without a readable one. */
+/**
+ * When to renew: after two thirds of the lifetime, which leaves a 90-day certificate a month for failed attempts. 0 if there is
+ * no readable certificate.
+ */
 export function renewalMs(pem = ''): number {
   const { fromMs = 0, toMs = 0 } = readValidity(pem) ?? {}
   return fromMs + ((toMs - fromMs) * 2) / 3
 }
 
 /**
- * Checks the certificates that a spec adds. One that has ended while in use must not block other updates of its service.
+ * Checks only the certificates that a spec adds. One that has expired while in use must not block other updates of its service.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
 export function rejectBadCertificates(

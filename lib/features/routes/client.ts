@@ -1,4 +1,7 @@
-/** The public `certificates` and `why`. */
+/**
+ * The client side of `certificates`, and of `why`, which traces a URL from DNS to a task. The DNS lookup and the test connection
+ * run on the caller's machine, and a manager checks the steps inside the cluster.
+ */
 
 import type { ClientCalls } from '../../control/client/calls.js'
 import { targetOf } from '../../model/traffic/url-target.js'

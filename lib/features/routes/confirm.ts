@@ -1,4 +1,7 @@
-/** Waits until the proxies serve the routes that the leader has sent them. No request reaches a task, and no certificate is awaited. */
+/**
+ * Waits until every node's proxy serves the routes that the leader has sent it, by comparing digests of the routes. It sends no
+ * request to a task, and does not wait for certificates.
+ */
 
 import { pause, settlesWithin } from '../../base/pause.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
@@ -14,7 +17,7 @@ export type ConfirmDeps = Pick<ControlDeps, 'clock' | 'catalogEntry'> & {
   node(id: string): Node | undefined
 }
 
-/** The first pause covers the time in which the leader gathers changes of the catalog. Each further pause doubles. */
+/** The first delay covers the time for which the leader batches route changes. Each further delay doubles. */
 const retry = { firstMs: 25, maxMs: 400 }
 
 /** Resolves with the problems of the nodes that have not confirmed in time. Empty if there are none. */
@@ -54,7 +57,7 @@ export function mayServeWithoutPeer(node: Node): boolean {
   return hasNodeReason(node, 'stopped-keeping-tasks', 'died', 'died-earlier', 'left')
 }
 
-/** A node that is down cannot be asked, and the proxy of an earlier release does not know the question. */
+/** A node that is down cannot be asked, and a proxy below feature level 8 does not support the request. */
 function canConfirm({ state, description }: Node): boolean {
   return state !== 'down' && (description?.software?.level ?? 0) >= 8
 }

@@ -1,4 +1,7 @@
-/** The RPC methods that ask the nodes' proxies. They write nothing to the log. */
+/**
+ * The RPC handlers that call the nodes' proxies. `routes.hold` makes them hold back a service's requests for a time,
+ * `routes.confirm` waits until they serve the current routes, and `routes.why` traces a URL. None writes to the Raft log.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'

@@ -11,7 +11,10 @@ import { routeProblems } from './problems.js'
 import { evaluateRouteCertificates } from './route-certificates.js'
 import { rejectBadUsers } from './users.js'
 
-/** HTTP routes: their certificates, their users, and the requests of canaries. */
+/**
+ * The manager side of HTTP routes: TLS certificates and ACME, validation of basic auth secrets, and the request counts of
+ * canaries.
+ */
 export function routesManager(deps: FeatureDeps & Pick<AcmeDeps, 'acme'>) {
   const canaries = termSlot<CanaryWatch>(deps)
   const watch = termSlot<ControllerLoop>(deps)

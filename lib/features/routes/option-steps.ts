@@ -54,7 +54,9 @@ function evaluateForwardAuth(view: StoreView, requester: Service, url: URL): Pat
     : step(`${message}, which has no healthy task; requests get 503`, 'broken')
 }
 
-/** In the order in which a proxy looks: in the asker's stack, by full name, and on the asker's networks. */
+/**
+ * Resolves a service name in the same order as a proxy: in the requester's stack, by full name, and on the requester's networks.
+ */
 function findService(view: StoreView, requester: Service, name: string): Service | undefined {
   const all = [...view.servicesIn(namespaceOf(requester))]
   const named = (wanted: string) => all.find(({ spec }) => spec.name.toLowerCase() === wanted.toLowerCase())

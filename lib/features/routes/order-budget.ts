@@ -1,4 +1,7 @@
-/** Shares the ACME account's orders among the namespaces. A new leader counts from zero. Pure. */
+/**
+ * Rate-limits each namespace's ACME certificate orders with a sliding window, because all namespaces share one account. The
+ * counts are in memory, so a new leader starts from zero. Pure.
+ */
 
 /** The period of Let's Encrypt's limit on new orders. */
 const orderWindowMs = 3 * 3_600_000

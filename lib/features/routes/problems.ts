@@ -1,4 +1,7 @@
-/** Finds the certificates of routes that fail or expire. Pure. */
+/**
+ * The problems (alerts in `skein status`) of HTTP routes. The check for TLS certificates that cannot be obtained or that expire
+ * is defined here. Pure.
+ */
 
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { closedBecause, headOf, type ProblemOutcome, recovered, unknownBecause } from '../../control/manager/problem-outcome.js'
@@ -32,7 +35,10 @@ function* findCertificates({ view, certificates }: ProblemContext): Generator<Fo
   }
 }
 
-/** A new leader does not know that the last order failed. */
+/**
+ * Decides how a problem that is no longer detected has ended. Recovery requires a valid certificate, because a new leader does
+ * not know that the last order failed.
+ */
 function endOfCertificate({ certificates, wallMs }: ProblemContext, subject: string): ProblemOutcome {
   const [, host] = headOf(subject)
   const certificate = certificates.find((each) => each.host === host)

@@ -1,4 +1,7 @@
-/** Lists the services whose address rules see a load balancer in place of their clients. Pure. */
+/**
+ * Reports a problem in `skein status` when requests arrive through a load balancer that is not configured as a trusted proxy. A
+ * route's `allow`, `deny` and `rateLimit` then see its address instead of the clients'. Pure.
+ */
 
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome } from '../../control/manager/problem-outcome.js'

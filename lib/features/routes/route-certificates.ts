@@ -5,13 +5,13 @@ import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import { allRoutes, pemOf } from '../../protocol/store/resources/service/http-routes.js'
 import { type CertificateDeps, type CertificateValidity, readValidity } from './certificates.js'
 
-/** Somebody has to renew a certificate from a secret, which may take days. */
+/** How early a certificate from a secret is reported as expiring. A person has to renew it, which may take days. */
 const secretWarningMs = 14 * 86_400_000
 
 export interface EvaluatedCertificate extends RouteCertificate {
   /** When the state next changes by time alone. */
   readonly changesAtMs: number
-  /** With the private key, so no response may hold it. */
+  /** Includes the private key, so it must never be sent in a response. */
   readonly pem?: string | undefined
 }
 

@@ -1,4 +1,7 @@
-/** Lists the routes, ports and certificates that are not served as their specs declare. Pure. */
+/**
+ * Reports pending switches as problems in `skein status`. In a switch, a route or port moves to another service, or a host to an
+ * ACME certificate. The old one keeps serving until the new one is ready, so what is served differs from the spec. Pure.
+ */
 
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
@@ -18,7 +21,7 @@ export function* findSwitches({ view }: ProblemContext): Generator<FoundProblem>
     const { id, spec, served, namespace } = service
     if (served === undefined) continue
     const pending = pendingSwitches(view, service)
-    // A held address that a successor waits for is listed with that successor.
+    // An address that this service keeps for a successor is reported with that successor, if there is one.
     const unwanted = ownedAddresses(view, service).filter(
       (own) => own.state === 'held' && !addressesBesides(view, id).some((other) => addressesClash(own, other)),
     )

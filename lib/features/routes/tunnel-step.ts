@@ -1,4 +1,4 @@
-/** The step of `skein why` between the node that takes a request and the node of its task. */
+/** The step of `skein why URL` that tests the tunnels from the nodes that receive a request to the nodes that run its tasks. */
 
 import type { NodeProxies, NodeProxyResponse } from '../../control/manager/proxies.js'
 import { nodeLevelOf } from '../../model/level.js'
@@ -11,12 +11,12 @@ import type { PathStep } from '../../protocol/contract/routes.js'
 
 export interface TunnelDeps {
   readonly proxies: Pick<NodeProxies, 'call'>
-  /** True if a dial of the node has failed. */
+  /** True if an attempt to connect to the node has failed. */
   isUndiallable(node: string): boolean
   load(node: string): LoadSignals | undefined
 }
 
-/** On each side. Every pair costs a tunnel, so the nodes that cannot be dialled come first. */
+/** The most nodes tested on each side. Every pair costs a tunnel, so nodes that accept no connections are tested first. */
 const nodesMax = 4
 
 /** Empty if every connection passes. @param tasks Those that accept a connection from their own node. */

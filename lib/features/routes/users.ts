@@ -1,10 +1,13 @@
-/** Evaluates the secrets that routes name for basic auth. */
+/** Validates the user lists in the secrets that routes name for basic auth. */
 import { readUsers } from '../../model/traffic/htpasswd.js'
 import type { Route } from '../../model/traffic/http-route.js'
 import { invalidSpecError } from '../../model/validate.js'
 import type { CertificateDeps } from './certificates.js'
 
-/** A missing secret is refused when the spec is stored. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+/**
+ * A missing secret is skipped here, because it is rejected when the spec is stored.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
+ */
 export function rejectBadUsers({ view, open }: CertificateDeps, routes: readonly Route[], namespace: string): void {
   const checked = new Set<string>()
   for (const [index, { basicAuth }] of routes.entries()) {

@@ -1,4 +1,8 @@
-/** `skein why URL`: checks each step of a request's path. It goes on past a broken step where the next one can be evaluated. */
+/**
+ * The manager's side of `skein why URL`: checks each step of a request's path, from the DNS name through the listening node,
+ * route and certificate to a healthy task and its port. It continues past a broken step where the next one can still be
+ * evaluated.
+ */
 
 import { presentMode } from '../../control/manager/api/present/present-mode.js'
 import { listProblems, type NodeProxies, type NodeProxyResponse } from '../../control/manager/proxies.js'
@@ -148,7 +152,7 @@ function publishedBackend(view: StoreView, seen: NamespaceView, number: number):
   return undefined
 }
 
-/** A proxy names the service that has taken the port of the routes. */
+/** Removes from a proxy's error the name of the service that occupies the port, which a tenant may not see. */
 function withoutHolder(response: NodeProxyResponse): NodeProxyResponse {
   return { ...response, problem: response.problem && withoutPublisher(response.problem) }
 }
@@ -225,7 +229,7 @@ async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: re
   const probes = healthy.slice(0, probedTasksMax).map(({ task, node }) => proxies.call(node, { type: 'probe', task, port }))
   const responses = await Promise.all(probes)
   const accepting = healthy.filter((_, at) => responses[at]?.problem === undefined)
-  // After a wait for a silent node, a third round of questions would miss the call's deadline.
+  // If a node has timed out, the tunnel checks are skipped, because a third round of requests would miss the call's deadline.
   const targets = responses.some(({ isUnknown }) => isUnknown) ? [] : entries
   const errors = accepting.length === 0 ? undefined : deps.errorsOf(service.id)
   const has = `service ${service.spec.name} has ${healthy.length}`
@@ -248,7 +252,7 @@ function evaluateProbes(responses: readonly NodeProxyResponse[]): PathStep {
     : found('port', 'warning', `${message}; ${listProblems(responses)}`)
 }
 
-/** A step is unknown if all that speaks against it is the silence of nodes. */
+/** Marks a failed step as unknown if its only failures are nodes that did not respond. */
 function markUnknown(step: PathStep, responses: readonly NodeProxyResponse[]): PathStep {
   const isUnknown = step.state !== 'ok' && responses.every(({ problem, isUnknown }) => problem === undefined || isUnknown)
   return isUnknown ? { ...step, unknown: true, text: `not checked on ${listProblems(responses)}` } : step

@@ -1,4 +1,7 @@
-/** The steps of `why` that run on the caller's machine: the look-up of the host, and a connection to it. */
+/**
+ * The steps of `skein why URL` that run on the caller's machine: the DNS lookup of the host, and a TCP connection to it, which
+ * tests the firewall.
+ */
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -24,7 +27,10 @@ export async function addressesOf(host: string): Promise<readonly string[]> {
   return found.map(({ address }) => address)
 }
 
-/** Adds the caller's connection to the step `listening node`. A step of its own would move those that programs read by position. */
+/**
+ * Adds the result of the caller's connection to the step `listening node`. A separate step would shift the others, which programs
+ * read by position.
+ */
 export async function withConnection(
   result: UrlWhy,
   addresses: readonly string[],

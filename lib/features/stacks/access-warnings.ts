@@ -1,4 +1,7 @@
-/** Names the access rules that a deploy removes, or lets clients bypass. Pure. */
+/**
+ * Warns when a deploy removes a route's access rules (such as authentication), or publishes a port through which clients can
+ * bypass them. Pure.
+ */
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { openPortWarnings } from '../../model/traffic/open-ports.js'
 import { droppedGuardWarnings } from '../../model/traffic/route-guards.js'

@@ -1,4 +1,7 @@
-/** The public `stacks`. */
+/**
+ * The client side of `cluster.stacks`, which deploys and manages groups of services from Compose files. Most of the code is
+ * loaded on first use.
+ */
 
 import type { ClientDeps } from '../../control/client/calls.js'
 import { iterableRun } from '../../control/client/jobs.js'

@@ -1,4 +1,8 @@
-/** The RPC methods for the history of stacks, and the order of their deploys. */
+/**
+ * The managers' RPC handlers for stack history, and for ordering concurrent deploys. Each deploy that changes a stack records a
+ * "release". While it writes, it holds an expiring claim on the stack, and other deploys wait. `place` is a deploy's sequence
+ * number, and `since` is the store version at which it read the stack.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
@@ -119,7 +123,8 @@ export function releaseHandlers(
         isNewest: target === releases.at(-1),
         specs: specsOf(view(), target),
         scaled: target.services.map(({ name }) => name).filter((name) => scaled.has(name)),
-        // A network holds nothing, and each `compose down` removes it.
+        // Secrets and configs that were removed and created again under the same name. Networks are left out: they hold no data,
+        // and each `compose down` removes them.
         namesakes: target.uses.filter(isNamesake).map(({ kind, name }) => ({ kind, name })),
       }
     },
@@ -172,8 +177,9 @@ export function releaseHandlers(
 }
 
 /**
- * To follow a write of a service. A rollback to a successful release does not run pre-deploy commands again. It does rerun jobs,
- * unless they opt out, but their failure must not keep the services from being restored.
+ * The extra operations to append when a stack rollback writes a service. A rollback to a successful release does not run
+ * pre-deploy commands again. It does rerun jobs, unless they opt out, but their failure must not keep the services from being
+ * restored.
  */
 export function restorationOps(view: StoreView, namespace: string, id: string, spec: ServiceSpec): readonly Op[] {
   const stack = spec.labels?.[stackLabel]
@@ -215,7 +221,7 @@ function targetOf(stack: string, releases: readonly Release[], to: number | unde
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no earlier release', reason: 'no-rollback' })
 }
 
-/** Shows no spec, because a viewer may not see the values of variables. */
+/** Converts a release to its public form. Specs are omitted, because the viewer role may not see the values of variables. */
 function presentRelease(view: StoreView, release: Release): StackRelease {
   const { stack, number, by, startedAtMs, outcome, reason, changes, rollbackTo, selection, uses } = release
   // The warnings about the files may quote the values of variables.

@@ -1,4 +1,7 @@
-/** After a move, the project directory exists on two machines, and edits on the old one have no effect. */
+/**
+ * Warns if a stack in Compose mode mounts project files on another node, while the same paths exist on this machine. That happens
+ * after `stacks.move`, and local edits then have no effect.
+ */
 
 import { existsSync } from 'node:fs'
 import type { Workflow } from '../../control/client/workflow.js'

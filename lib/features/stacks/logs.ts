@@ -61,7 +61,7 @@ async function* follow(
   const followers = new Map<string, Follower>()
   const fail = (error: unknown): void => over.abort(error)
   const watch = async (): Promise<void> => {
-    // `tail` is about the past, so a service that comes later is shown whole.
+    // `tail` applies only to the first poll. A service that appears later is shown from its first line.
     for (let { tail } = options; !signal.aborted; tail = undefined) {
       try {
         const services = await list(signal)
@@ -90,7 +90,7 @@ async function* follow(
   }
 }
 
-/** A removed service's tasks may write this long while they stop. */
+/** The number of polls for which a removed service is still followed, because its tasks may log while they stop. */
 const retiredPollsMax = 30
 
 /** Follows one service. Its pre-deploy jobs come and go, so their output is read again whenever there may be more. */

@@ -8,7 +8,10 @@ import { releaseController } from './run/leader-run.js'
 import { takeoverController } from './run/takeover-controller.js'
 import { surveyHandlers } from './survey-handler.js'
 
-/** Records the releases of stacks, and executes those that clients submit. */
+/**
+ * The manager side of stacks: the RPC handlers and leader controllers that record each deploy as a release, and execute the
+ * releases that clients submit.
+ */
 export function stacksManager(deps: FeatureDeps) {
   return managerFeature({
     handlers: {

@@ -1,4 +1,7 @@
-/** The RPC methods for what a stack remembers between deploys. */
+/**
+ * The managers' RPC handlers for a stack's "memory": what the cluster retains between deploys. That includes the specs of removed
+ * services, the images last used or prepared by a pull or build, and the "rejected" images that were built for failed deploys.
+ */
 
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { callerName } from '../../control/manager/api/writer.js'

@@ -1,4 +1,7 @@
-/** Asks the cluster what it remembers of a stack. */
+/**
+ * Client calls for a stack's "memory": what the cluster retains between deploys, such as the specs of removed services, and the
+ * images last used, pulled or built.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import type { Workflow } from '../../control/client/workflow.js'
@@ -10,7 +13,7 @@ import { withoutHistory } from './releases.js'
 
 const nothing: StackMemory = { removed: [], images: [], templates: [] }
 
-/** A cluster below level 8 remembers nothing. */
+/** Returns an empty record below feature level 8. */
 export async function readMemory({ calls, call, name }: Pick<Workflow, 'calls' | 'call' | 'name'>, stack: string) {
   return (await calls.call('stacks.memory', { stack }, call, { name }).catch(withoutHistory)) ?? nothing
 }

@@ -1,4 +1,7 @@
-/** `stacks.move`. The leader does the work; this waits for it. */
+/**
+ * The client side of `stacks.move`, which moves a stack in Compose mode, with its data, to another node. The leader does the
+ * work. The client waits for the data transfer, and then for the services to run on the new node.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -10,7 +13,7 @@ import { headOf, signalOf } from '../../protocol/contract/call-options.js'
 import type { BegunStackMove, StackMove, StackMoveOptions } from '../../protocol/contract/data/stack-moves.js'
 import { awaitTransfer } from '../volumes/transfers.js'
 
-/** The project files are copied before the call returns. */
+/** Long, because the first call copies the project files before it returns. */
 const beginWithinMs = 600_000
 const pollMs = 200
 

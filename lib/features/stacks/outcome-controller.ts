@@ -1,4 +1,7 @@
-/** Stores the success of a release that no client has waited for. A later change of its services then leaves the history alone. */
+/**
+ * Runs on the leader, and records the success of a release (one deploy of a stack) that no client waited for. Until then its
+ * outcome is derived from its services, so a later change to them would alter the history.
+ */
 
 import { type ControllerLoop, controllerLoop } from '../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
@@ -7,7 +10,7 @@ import { releaseResultsLevel } from '../../model/stacks/release.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import { evaluateRelease } from './release-result.js'
 
-/** A waiting client reports within this time, which saves the command. */
+/** A waiting client reports the outcome itself within this time, which saves a Raft write. */
 const gatherMs = 1_000
 
 export function releaseOutcomeController(deps: FeatureDeps): ControllerLoop {

@@ -1,4 +1,7 @@
-/** `stacks.list` and `stacks.get`. A stack is whatever carries its label. */
+/**
+ * Implements `stacks.list` and `stacks.get` in the client. As in Swarm, a stack consists of the services, secrets, configs and
+ * networks that carry its label.
+ */
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { isRunOf, oneOffLabel } from '../../model/spec/one-off.js'
@@ -43,7 +46,7 @@ export async function getStack(cluster: Cluster, name: string, o: Call | undefin
   if (lists.every(({ items }) => items.length === 0)) {
     const message = `no stack "${name}"; skein stack ls lists what there is`
     if (!stale) throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'stack', ref: name })
-    // The stack may exist in entries that this manager lacks.
+    // The stack may exist in Raft entries that this manager has not received.
     const { voters, reachable } = (await cluster.clusterStatus(call)).quorum
     const rejection = `stack "${name}": the manager has no quorum, and cannot tell whether it exists. Bring managers back`
     throw new SkeinError('ERR_SKEIN_NO_QUORUM', rejection, { voters, reachable })

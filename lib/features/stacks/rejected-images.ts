@@ -1,4 +1,7 @@
-/** Finds the images that skein built for a stack's failed releases. Pure. */
+/**
+ * Finds the images that were built for a stack's failed deploys ("rejected" images). Their tags still point to them, so a later
+ * deploy without a build uses this list to fall back on the last good images.
+ */
 
 import { tagName } from '../../model/data/stored-image.js'
 import { lastRestorable } from '../../model/stacks/release.js'
@@ -10,7 +13,10 @@ import type { StoreView } from '../../protocol/store/view.js'
 import { tagOf } from './images/known.js'
 import { evaluateRelease, haveSucceeded } from './release-result.js'
 
-/** Each release passes the list on, because a tag can outlive the history. Only the newest build of a tag matters. */
+/**
+ * Each release inherits the list from the previous one, because a tag can outlive the retained history. Only the newest build of
+ * a tag matters.
+ */
 export function rejectedImagesOf(view: StoreView, of: StackIdentity, nowMs: number): readonly RejectedImage[] {
   const releases = view.releasesOf(of)
   const last = releases.findLast(({ run }) => run !== undefined)

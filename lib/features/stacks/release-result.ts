@@ -1,6 +1,10 @@
 /**
- * The one result of a release, which the history, `follow` and the dashboard all show. The newest release is evaluated by its
- * services, because its deploy may not have waited for them. Pure.
+ * Computes the outcome of a release (one deploy of a stack), as the history, `follow` and the dashboard all show it. Older
+ * releases have a recorded outcome. The newest is evaluated from the current state of its services, because its deploy may not
+ * have waited for them.
+ *
+ * A release's `stage` is `written` once all its changes are stored. A service is "proven" once the leader has recorded that its
+ * current version works.
  */
 
 import type { ErrorCode } from '../../base/errors.js'
@@ -53,7 +57,10 @@ export function haveSucceeded(view: StoreView, services: readonly VersionRef[], 
   return services.every((each) => stateOf(view, each, nowMs, 'closing') === 'succeeded')
 }
 
-/** `closing` counts a healthy service as good before its trial is over, as the rollback of a service does. */
+/**
+ * When the evaluation happens. `closing` is when the next release begins: a healthy service then counts as good before it is
+ * proven, as in the rollback of a service. `after-failure` is the strictest, and also requires all replicas to run.
+ */
 type Moment = 'open' | 'closing' | 'after-failure'
 type VersionRef = Pick<ReleasedService, 'id' | 'specVersion'>
 

@@ -1,4 +1,7 @@
-/** The calls about releases that `cluster.stacks` is made of. They are not public themselves. */
+/**
+ * Internal client wrappers for the RPC methods about releases, on which `cluster.stacks` is built. A release is the cluster's
+ * record of one deploy of a stack.
+ */
 import { createHash } from 'node:crypto'
 import { isSkeinError } from '../../base/errors.js'
 import type { ClientCalls } from '../../control/client/calls.js'
@@ -29,7 +32,10 @@ export function releasesOver({ call }: ClientCalls) {
   }
 }
 
-/** For a `catch`: a stack is deployed and removed all the same where the cluster is too old to keep releases. */
+/**
+ * A `catch` handler that ignores the errors of a cluster that is too old to keep releases, so that deploys and removals still
+ * work there.
+ */
 export function withoutHistory(error: unknown): undefined {
   if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) return undefined
   if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level') return undefined

@@ -1,4 +1,7 @@
-/** `stacks.stop`, `stacks.start` and `stacks.restart`. */
+/**
+ * Implements `stacks.stop`, `stacks.start` and `stacks.restart` in the client. Services stop in waves, each before the services
+ * that it depends on, and start in the reverse order.
+ */
 
 import type { ClientDeps } from '../../control/client/calls.js'
 import { goalAfter, type ServiceChangeKind } from '../../control/client/follow/goals.js'
@@ -136,7 +139,10 @@ async function endOfTasks(flow: Workflow, { id, running, spec }: Service): Promi
   return last.some(({ exhausted }) => exhausted) ? 'failed' : 'completed'
 }
 
-/** Such a service gets no task. After a cancelled pre-deploy task, the earlier version starts and is waited for. */
+/**
+ * A cancelled migration gets no task, so it is not waited for. After a cancelled pre-deploy task, however, the earlier version
+ * starts and is waited for.
+ */
 function isCancelledMigration({ cancelled, spec }: Service): boolean {
   return cancelled === true && spec.preDeploy === undefined
 }

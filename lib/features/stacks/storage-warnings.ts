@@ -1,4 +1,7 @@
-/** Warns about well-known servers that a new container leaves without their data. Pure. */
+/**
+ * Warns at deploy time if a well-known server, such as a database or RabbitMQ, would lose its data when its container is
+ * replaced.
+ */
 
 import { posix } from 'node:path'
 import { isKnownServer, repositoryOf } from '../../model/data/database-servers.js'

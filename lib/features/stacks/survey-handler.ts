@@ -1,4 +1,8 @@
-/** `stacks.survey`. A namespace learns only about the parts of a host that it may use. */
+/**
+ * The managers' handler for `stacks.survey`, which a deploy uses to choose a node and its mounts. For each node it reports
+ * whether it is the caller's machine, which of the requested networks, volumes and paths it has, and which of the stack's
+ * services last ran there. A namespace learns only about the parts of a host that it may use.
+ */
 
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'

@@ -1,4 +1,7 @@
-/** The public `broadcast` and `subscribe`. Messages pass through the leader's memory, never through the log. */
+/**
+ * The client side of pub/sub topics: `broadcast` and `subscribe`. Messages pass through the leader's memory, and are never
+ * written to the Raft log.
+ */
 
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'

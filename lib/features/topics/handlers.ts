@@ -1,4 +1,7 @@
-/** Relays broadcasts. The leader keeps the recent messages of each namespace in memory, and subscribers poll for them. */
+/**
+ * The leader's side of pub/sub topics. It keeps a bounded backlog of each namespace's recent messages in memory, and subscribers
+ * long-poll it by position. A response reports a "gap" if the subscriber may have missed messages.
+ */
 
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
@@ -44,7 +47,7 @@ export function topicHandlers(
   }
 }
 
-/** Ends a page before a message that the subscriber cannot take. The next page reports a gap in its place. */
+/** Ends a page before a message that exceeds the subscriber's size limit. The next page skips that message, and reports a gap. */
 function fitted(page: TopicPage, bytesMax: number): TopicPage {
   const at = page.messages.findIndex(({ data }) => data.length > bytesMax)
   if (at === -1) return page
@@ -53,12 +56,12 @@ function fitted(page: TopicPage, bytesMax: number): TopicPage {
 }
 
 interface RelayLabel {
-  /** See `TopicPosition`. */
+  /** The Raft term in which this relay's message numbering began. */
   readonly term: number
   readonly namespace?: NamespaceRef
 }
 
-/** The relays of one term, one for each namespace that has used a topic. */
+/** The relays of one term of leadership, one for each namespace that has used a topic. */
 export class TopicRelays implements Backlogs<RelayLabel, RelayedMessage> {
   readonly #deps: TopicDeps
   readonly #term: number
@@ -95,7 +98,7 @@ export class TopicRelays implements Backlogs<RelayLabel, RelayedMessage> {
     const view = this.#deps.store.view()
     const { relay } = this.#of(namespace)
     const before = relay.recent.bufferedBytes
-    // A poll fetches a batch only after this call, so older messages make room, and the batch itself stays whole.
+    // Never trim below the size of this batch, because no subscriber has had the chance to fetch it yet.
     const batchBytes = params.messages.reduce((sum, message) => sum + backlogBytesOf(message), 0)
     relay.send(params)
     relay.recent.trim(Math.max(batchBytes, quotaOf(view, namespace, 'topicBytes') ?? 0))
@@ -196,7 +199,10 @@ class TopicRelay {
     for (const wake of this.#waiting.keys()) wake()
   }
 
-  /** Resolves with an index up to which no wanted message has come. A flood on other topics thus causes no gap. */
+  /**
+   * Waits for a message on a wanted topic, and resolves with the index just before it. Skipping ahead keeps a flood on other
+   * topics from causing a gap.
+   */
   #wait(wanted: ReadonlySet<string>, signal: AbortSignal | undefined): Promise<number> {
     return new Promise((resolve) => {
       const wake = (): void => {

@@ -14,7 +14,7 @@ import type { MethodParams } from '../../protocol/contract/control.js'
 
 /** What a leader keeps in memory for its subscribers. */
 export interface Backlogs<Label = unknown, Item extends BacklogItem = BacklogItem> {
-  /** Called once, with nothing if there was no handover. */
+  /** Called once, with an empty list if there was no handover. */
   inherit(backlogs: readonly LabelledBacklog<Label, Item>[]): void
   /** Empty if nobody has subscribed. */
   backlogs(): readonly LabelledBacklog<Label, Item>[]
@@ -61,7 +61,8 @@ export class BacklogHandover<State extends Backlogs> {
       const { role, term } = event
       for (const own of this.#terms.values()) if (role !== 'leader' || own.term !== term) this.#retire(own)
       if (role === 'leader' && !this.#terms.has(term)) this.#begin(term)
-      // Only a transfer skips the pre-vote. Waiting for a leader that has failed would prolong the outage.
+      // Fetch from the predecessor only after a leadership transfer, which is the only election without a pre-vote. Waiting for a
+      // leader that has failed would prolong the outage.
       this.#predecessor = role === 'leader' || role === 'pre-candidate' ? undefined : (leaderNode() ?? this.#predecessor)
     })
     void raft.ended.then(() => {
@@ -82,7 +83,10 @@ export class BacklogHandover<State extends Backlogs> {
     return own.state
   }
 
-  /** Serves only the very next term. After any other, a third leader may have relayed messages. */
+  /**
+   * Serves a page of the backlogs, but only to the leader of the very next term. In any later term, a third leader may have
+   * relayed messages meanwhile.
+   */
   async page({ term, version, page }: MethodParams<HandoverMethod>): Promise<BacklogPage | null> {
     const [{ store }, own] = [this.#deps, this.#terms.get(term - 1)]
     if (own === undefined) return null

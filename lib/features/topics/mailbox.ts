@@ -5,10 +5,13 @@ import { messageBytesMax, type RelayedMessage, type TopicPosition } from '../../
 import { MessageBacklog } from '../../model/apps/topic-backlog.js'
 import type { SubscribeOptions, Subscription } from '../../protocol/contract/apps/topics.js'
 
-/** Queued where messages may be missing. */
+/** A marker that is queued where messages may have been lost. */
 const gap = { data: new Uint8Array() }
 
-/** One subscription and its unread messages. */
+/**
+ * One pub/sub subscription in the client. It buffers messages until the app iterates over them, and calls `onGap` if some may
+ * have been lost, including when the buffer overflows.
+ */
 export class Mailbox implements Subscription {
   readonly #options: SubscribeOptions
   readonly #onClose: () => void

@@ -3,7 +3,10 @@ import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { TopicRelays, topicHandlers } from './handlers.js'
 import { BacklogHandover } from './handover.js'
 
-/** Broadcasts, which the leader relays. */
+/**
+ * The manager side of pub/sub topics. The leader relays broadcasts from memory, and passes its recent messages on when it
+ * transfers leadership.
+ */
 export function topicsManager(deps: FeatureDeps) {
   const handover = new BacklogHandover(deps, 'topics.handover', (term) => new TopicRelays(deps, term))
   return managerFeature({

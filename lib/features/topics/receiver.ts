@@ -17,17 +17,20 @@ import type { ControlCaller } from '../../protocol/contract/control.js'
 import { Mailbox } from './mailbox.js'
 
 const retryMs = 200
-/** More than a cluster has nodes. Beyond this number, the sender that has been silent longest is forgotten. */
+/** More than a cluster has nodes. Beyond this number, the least recently active sender is forgotten. */
 const sendersMax = 20_000
 
-/** Fetches the messages for all subscriptions of a process with one long poll, which runs only while there are subscriptions. */
+/**
+ * Fetches the messages for all pub/sub subscriptions of a process with one long poll to the leader, which runs only while there
+ * are subscriptions.
+ */
 export class TopicReceiver {
   readonly #caller: ControlCaller
   readonly #clock: Clock
   readonly #byTopic = new Map<string, Set<Mailbox>>()
-  /** Subscriptions that no answered poll has covered yet. */
+  /** New subscriptions, which become ready with the first response to a poll that includes their topic. */
   readonly #opening = new Set<Mailbox>()
-  /** The last serial delivered from each sender. */
+  /** The last serial number delivered from each sender, to drop duplicates. */
   readonly #serials = new Map<string, number>()
   #poll: { readonly cancel: AbortController; readonly wait: boolean } | undefined
 

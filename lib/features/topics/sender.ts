@@ -77,7 +77,10 @@ export class TopicSender {
   }
 }
 
-/** Separates large messages from small ones, which must not fail with them below feature level 8. */
+/**
+ * Splits the messages, in order, into batches of only large or only small ones. Below feature level 8 large messages are
+ * rejected, and small ones must not fail with them.
+ */
 function runsOf(messages: readonly Unsent[]): readonly (readonly Unsent[])[] {
   const runs: Unsent[][] = []
   for (const message of messages) {

@@ -1,4 +1,4 @@
-/** The public `usage`. */
+/** The client side of `cluster.usage`: CPU, memory and request metrics of services, tasks and nodes. */
 
 import { type ClientCalls, splitFilter } from '../../control/client/calls.js'
 import { withServiceRef } from '../../model/service-ref.js'

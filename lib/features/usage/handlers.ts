@@ -1,4 +1,7 @@
-/** The RPC methods for usage. */
+/**
+ * The managers' RPC handlers for CPU, memory and request metrics. Service and node totals, and the last hour's history, come from
+ * the manager's memory. Per-task metrics are fetched from the nodes on demand.
+ */
 
 import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { SkeinError } from '../../base/errors.js'
@@ -25,10 +28,10 @@ import type { HourEntry, UsageWatch } from './usage-watch.js'
 type Deps = Pick<ControlDeps, 'store' | 'load' | 'node' | 'clock'> & { readonly usage: UsageWatch }
 type UsageHandlers = Handlers<keyof typeof usageMethods>
 
-/** A node that takes longer is named as unreported. */
+/** A node that takes longer to respond is listed in `unreported`. */
 const responseTimeoutMs = 2_000
 const nodesAtOnce = 128
-/** The response travels in one message. */
+/** The response must fit in one message. */
 const tasksMax = 10_000
 
 export function usageHandlers(deps: Deps): UsageHandlers {
@@ -158,7 +161,8 @@ async function historyOf(deps: Deps, of: { service?: string; stack?: string; nod
   const { usage, store } = deps
   const request = { type: 'hour', ...subjectOf(deps, of, context) } as const
   const [steps, own] = [usage.steps(), usage.hour(request)]
-  // This manager may have started within the hour, or was cut off. The other managers are trusted, so their responses have no schema.
+  // Fill gaps from the other managers, since this one may have started or been partitioned within the hour. They are trusted, so
+  // their responses are not validated.
   const others = managersOf(store.view()).filter(
     ({ id }) => own.length < steps.length && id !== deps.node && usage.isReported(id),
   )

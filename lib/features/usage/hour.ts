@@ -1,4 +1,7 @@
-/** The last hour of metrics, in memory of a fixed size for each service or node. Pure. */
+/**
+ * Stores the last hour of usage metrics in fixed-size ring buffers, one series for each service or node. A "step" is one
+ * 10-second interval.
+ */
 
 import { addKnown, definedFields } from '../../model/tasks/usage.js'
 import type { UsagePoint } from '../../protocol/contract/insight/usage.js'
@@ -9,7 +12,7 @@ type MetricName = keyof StepMetrics
 export const stepMs = 10_000
 export const stepsRetained = 360
 
-/** One metric takes 1,440 bytes, from its first value on. */
+/** A ring buffer for each metric. Each takes 1,440 bytes, and is allocated with its first value. */
 export class TimeSeries {
   /** The step whose values each slot holds. Steps count from 1970. */
   readonly #steps = new Uint32Array(stepsRetained)

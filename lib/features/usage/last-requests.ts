@@ -1,4 +1,7 @@
-/** Follows how the last requests of a service ended, so that silence is not taken for success. Pure. */
+/**
+ * Tracks how many of a service's most recent requests failed or succeeded. The counts change only with traffic, so a failing
+ * service that stops receiving requests is not taken to have recovered.
+ */
 
 import type { LastRequests } from '../../control/manager/problem-context.js'
 import type { TrafficSample } from '../../model/tasks/usage.js'
@@ -31,7 +34,10 @@ export function withTraffic(
   }
 }
 
-/** For a proxy of an earlier release. Requests count on arrival, so a request that hangs must not pass for a success. */
+/**
+ * Estimates the successes per second for an older proxy, which does not report them. Requests are counted on arrival, so one that
+ * hangs must not be taken for a success.
+ */
 function estimateServed({ requestsPerSecond, errorsPerSecond, inFlight, latencies }: TrafficSample): number {
   const ended = latencies.reduce((sum, count, at) => sum + (at % 2) * count, 0)
   if (ended > 0 && errorsPerSecond === 0) return ended / reportSeconds

@@ -4,7 +4,7 @@ import { usageHandlers } from './handlers.js'
 import { RestartCounter } from './restarts.js'
 import { type UsageSources, UsageWatch } from './usage-watch.js'
 
-/** The metrics of services and nodes. Every manager follows them. */
+/** The manager side of usage metrics and restart counts. Every manager collects them, not only the leader. */
 export function usageManager(deps: FeatureDeps & { readonly usageSources?: UsageSources }) {
   const { store } = deps
   const usage = new UsageWatch({ ...deps, usage: deps.usageSources, view: () => store.view() })

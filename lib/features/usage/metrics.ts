@@ -1,4 +1,4 @@
-/** Turns sums into the metrics that users see. Pure. */
+/** Converts the summed CPU, memory and traffic samples that nodes report to the metrics of the public API. */
 
 import type { Node } from '../../model/nodes/node.js'
 import type { Service } from '../../model/spec/service.js'
@@ -30,12 +30,18 @@ export function hostUsageOf({ description }: Node, load: NodeLoad | undefined): 
   return { hostCpus: (load.cpu * cpuNanos) / 1e9, hostMemoryBytes: Math.max(0, memoryBytes - load.memoryFreeBytes) }
 }
 
-/** Whether the service has a port that clients reach through proxies. For other services, no requests does not mean 0 requests. */
+/**
+ * Whether clients reach the service through skein's proxies. Otherwise its requests are not counted, and a lack of samples does
+ * not mean zero requests.
+ */
 export function isProxied(view: StoreView, { id, specVersion }: Service): boolean {
   return view.spec(id, specVersion)?.ports?.some(({ mode }) => mode === 'ingress') ?? false
 }
 
-/** Four digits, because sums of rates and 32-bit numbers have noise in the others. Whole numbers stay as they are. */
+/**
+ * Rounds to four significant digits, or to an integer from 1,000 upwards. Further digits are noise from summed rates and 32-bit
+ * floats.
+ */
 export function roundStats<T extends object>(metrics: T): T {
   const round = (value: unknown): unknown =>
     typeof value !== 'number' ? value : Math.abs(value) >= 1_000 ? Math.round(value) : Number(value.toPrecision(4))

@@ -3,7 +3,7 @@ import type { TaskState } from '../../model/tasks/task.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import type { RecordChange } from '../../protocol/store/watch/changes.js'
 
-/** A task that was stopped, by an update, a drain or a smaller count, is `shutdown`. */
+/** The states of a task that ended by itself. One that was stopped by an update, a drain or a scale-down is `shutdown`. */
 const ownEnds: ReadonlySet<TaskState> = new Set(['complete', 'failed', 'rejected'])
 
 export class RestartCounter {

@@ -1,4 +1,7 @@
-/** The latest usage rows of all nodes, and what they have added up to since the last step of the hour. Pure. */
+/**
+ * Holds a manager's latest usage metrics, and integrates them over time, so that the history can store averages. A "row" is one
+ * node's metrics for one service. A "meter" is a node's periodic heartbeat, which confirms that its rows are still current.
+ */
 
 import { addKnown, addTraffic, noTraffic, type TrafficSample, totalOf, type UsageRow } from '../../model/tasks/usage.js'
 import type { MeterRow } from '../../protocol/contract/peers/usage-rows.js'
@@ -28,7 +31,7 @@ interface TrackedRow extends FreshRow {
   countedMs: number
 }
 
-/** A confirmation may be this much later than two periods before the node's metrics are dropped. */
+/** A node's rows are ignored once it has sent no heartbeat for two periods plus this time. */
 const graceMs = 2_000
 
 export class UsageTable {
@@ -54,7 +57,7 @@ export class UsageTable {
   }
 
   setMeter(node: string, meter: MeterRow | undefined, nowMs: number): void {
-    // The time of the silence must not count once the node is heard again.
+    // Integrate up to the old expiry first, so that the time without heartbeats is not counted when the node returns.
     if (this.#meters.has(node) && (meter === undefined || !this.#isFresh(node, nowMs)))
       for (const byNode of this.#rows.values()) {
         const tracked = byNode.get(node)

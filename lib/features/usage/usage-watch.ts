@@ -1,4 +1,8 @@
-/** Follows the usage rows of all nodes. It runs on every manager, so a new leader has the metrics and their last hour at once. */
+/**
+ * Collects the usage metrics of all nodes, and keeps their last hour in 10-second "steps". It runs on every manager, so that a
+ * new leader has the history at once. A "row" is one node's metrics for one service, and a "meter" is the heartbeat that confirms
+ * that a node's rows are current.
+ */
 import type { Clock } from '../../base/clock.js'
 import type { LastRequests } from '../../control/manager/problem-context.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -25,7 +29,7 @@ export interface UsageSources {
   readonly rows: ObservedRows<UsageRow>
   readonly meters: ObservedRows<MeterRow>
   readonly call: UsageCaller
-  /** Ends the steps of the hour. It need not be exact. */
+  /** The timer that closes each step of the history. It need not be exact. */
   readonly chores: Pick<Clock, 'every'>
 }
 
@@ -40,7 +44,7 @@ export interface UsageWatchDeps {
 /** The metrics of a step that this manager has seen, with the step's number. */
 export type HourEntry = readonly [step: number, metrics: StepMetrics]
 
-/** What the hour needs of a service after its removal. */
+/** What the history still needs to know about a service after its removal. */
 interface Measured {
   readonly owner: string
   readonly stack: string | undefined
@@ -50,7 +54,7 @@ interface Measured {
 /** A series takes 3 to 13 KB, so the hour takes at most 76 MB. */
 const seriesMax = { services: 5_000, nodes: 2_000 }
 const checkIntervalMs = 2_000
-/** Planners ask for every service in turn. The nodes are walked once for all of them. */
+/** How long the list of unreported nodes is cached, because planners ask for it once for each service. */
 const unreportedHoldsMs = 100
 const quiet: StepMetrics = { requestsPerSecond: 0, errorsPerSecond: 0 }
 
@@ -61,10 +65,13 @@ export class UsageWatch {
     this.#last.set(service, withTraffic(this.#last.get(service), traffic, durationMs / 1_000, this.#deps.clock.wallMs())),
   )
   readonly #services = new SeriesTable(seriesMax.services)
-  /** Has the services of `#services`. */
+  /** Has the same keys as `#services`. */
   readonly #measured = new Map<string, Measured>()
   readonly #nodes = new SeriesTable(seriesMax.nodes)
-  /** Has every step that this manager has seen. The step is `quiet` if all nodes reported, so that no row means no requests. */
+  /**
+   * Every step that this manager has recorded. The value is `zeroTraffic` if all nodes reported, in which case a missing row
+   * means no requests.
+   */
   readonly #seen = new TimeSeries()
   readonly #listeners = new Set<(service: string) => void>()
   #open = { step: 0, sinceMs: 0 }
@@ -210,7 +217,7 @@ export class UsageWatch {
     this.#services.keepOnly((id) => this.#measured.has(id))
   }
 
-  /** Processor use and requests are means over the step. Memory is the value at its end. */
+  /** CPU use and requests are averages over the step. Memory is the value at its end. */
   #record(step: number, spanMs: number, nowMs: number): void {
     const [view, { services, nodes }] = [this.#deps.view(), this.#table.takeIntegrals(nowMs)]
     const memory = { services: new Map<string, number | undefined>(), nodes: new Map<string, number | undefined>() }

@@ -1,4 +1,7 @@
-/** Finds the data that a user has deleted or emptied while its service was stopped or removed. */
+/**
+ * Finds the volumes and directories that a user has deleted or emptied while their service was stopped or removed. Their binding
+ * (the cluster's record of where the data is) still expects the old data, so new tasks would wait for it.
+ */
 
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
@@ -11,7 +14,7 @@ import { boundVolumesOfTask, volumeOwnerOf } from '../../protocol/store/resource
 import { plannedIn } from './transfers/adopt.js'
 import { evaluateData } from './transfers/data-decision.js'
 
-/** The names of the bindings for whose data the first tasks of these specs would wait. A silent node's data counts as unchanged. */
+/** Returns the names of such bindings for the first slot of each spec. Data on an unresponsive node counts as unchanged. */
 export async function changedData(
   { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   specs: readonly ServiceSpec[],

@@ -1,4 +1,4 @@
-/** The public `volumes`. */
+/** The client side of `cluster.volumes`. To "bind" a volume is to record which node has its data. */
 
 import type { ClientCalls } from '../../control/client/calls.js'
 import { refOf } from '../../model/service-ref.js'

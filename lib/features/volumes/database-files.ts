@@ -1,3 +1,7 @@
+/**
+ * Asks a node whether a volume or host directory contains a database, by looking for well-known marker files. A deploy uses this
+ * to refuse a second writer.
+ */
 import { posix } from 'node:path'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { databaseMarkers } from '../../model/data/database-markers.js'
@@ -14,7 +18,7 @@ const foldersLevel = 7
 /** An inspection starts a container. It must end within a call's default deadline. */
 const inspectTimeoutMs = 8_000
 
-/** Looks for a database's marker file in a binding's data. False if its node does not say. */
+/** Checks the volume on the node that is recorded to have its data. False if that node does not respond. */
 export function holdsDatabase(deps: Deps, name: string): Promise<boolean> {
   return hasDatabaseFiles(deps, volumeOwnerOf(deps.store.view(), name)?.node ?? '', sourceOf(name))
 }

@@ -1,4 +1,4 @@
-/** The steps that precede the deletion of a volume's data. */
+/** The leader's preparations for deleting a volume's data. A "binding" is the cluster's record of which node has that data. */
 
 import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
@@ -13,8 +13,9 @@ import type { StoreView } from '../../protocol/store/view.js'
 import type { BindOp } from './transfers/rebind.js'
 
 /**
- * A node that has just failed still counts as ready, so its engine is asked.
- * @param isEverywhere Any node with an engine may have an unbound volume.
+ * Rejects the deletion unless every node with the data responds. The engines are queried, because a node that has just failed
+ * still counts as ready.
+ * @param isEverywhere Check all nodes with an engine, since any of them may have a global service's volume.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
 export async function rejectOfflineNodes(
@@ -42,8 +43,8 @@ export async function rejectOfflineNodes(
 }
 
 /**
- * Records that the volume has no data, so that no backup or snapshot takes what is left of it for its content.
- * @returns A function that takes this back, for a deletion that has failed.
+ * Records that the volume has no data, so that no backup or snapshot captures it half deleted.
+ * @returns A function that undoes this, for a deletion that has failed.
  */
 export async function withdrawBinding(
   view: StoreView,
@@ -53,7 +54,7 @@ export async function withdrawBinding(
 ): Promise<() => Promise<unknown>> {
   const { node, hasData, mark, awaits, automatic } = view.volume(name) ?? {}
   if (node === undefined || !hasData || automatic || awaits === 'restore' || !hasMarks(view)) return async () => undefined
-  // The caller's request id belongs to the last write, because a retry must not stop short of that.
+  // Derive new request ids. The caller's id is reserved for the final write, or a retry would be treated as done too early.
   const bind = (step: string, data: Pick<BindOp, 'hasData' | 'mark' | 'awaits'>, call = context) =>
     submit([{ op: 'volume.bind', name, node, ...data }], {
       ...call,

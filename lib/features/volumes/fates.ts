@@ -1,4 +1,8 @@
-/** Predicts what an operation would do to the data of running services, by the table of fates. */
+/**
+ * Predicts what an operation, such as a drain or a removal, would do to the data of services, for plans and warnings. The outcome
+ * for one mount is its "fate", such as kept, moved, erased or retired (no longer mounted, but still restorable). `fateOf` gives
+ * the default for each kind of storage, and the code here adjusts it to the state of the cluster.
+ */
 
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
@@ -32,7 +36,7 @@ interface Affected {
   readonly unsure?: { readonly node: Node; readonly volume: string }
 }
 
-/** Measuring walks all files. Without a response, the table's fate stands. */
+/** Measuring walks all files. If the node does not respond in time, the default fate applies. */
 const measureWithinMs = 2 * lookUpMs
 
 /** Leaves out the data that is kept, and empty volumes. @param on Only the data on the node with this id counts. */
@@ -58,7 +62,7 @@ export async function fatesOf(
   )
 }
 
-/** A large volume must not be promised seven days. */
+/** A retired volume is normally kept for seven days, but a large one is deleted sooner. */
 function fateBySize(view: StoreView, { fate, location }: Affected, inspection: VolumeLook | undefined): DataFate {
   const bound = fate.fate === 'retired' ? boundExceededBy(view, fate.namespace, inspection) : undefined
   if (bound === undefined) return fate
@@ -111,7 +115,7 @@ export function wasEmpty(view: StoreView, { data }: StorageLocation): boolean {
   return view.volume(data?.name ?? '')?.automatic?.isEmpty === true
 }
 
-/** The table's cell, unless the task cannot leave its node, or the node keeps no record of such volumes. */
+/** The default fate, unless the task cannot leave its node, or the node does not track image and anonymous volumes. */
 function fateOn(view: StoreView, task: SlotRef, location: StorageLocation, operation: DataOperation, node: Node): Fate {
   const fate = fateOf(location, operation)
   const isLeaving = (operation === 'drain' || operation === 'failover') && fate !== 'kept' && location.kind !== 'anonymous'

@@ -1,4 +1,8 @@
-/** The RPC methods for volumes. They combine the replicated bindings with what the engines have. */
+/**
+ * The managers' RPC handlers for volumes. They combine what the nodes' Docker engines report with the store's "bindings", which
+ * record the node that has a volume's or directory's data. A binding's "mark" is a fingerprint that shows if the data was
+ * replaced. A "loose" volume is an image's VOLUME or an anonymous volume that does not tie its task to the node.
+ */
 
 import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
@@ -94,10 +98,11 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
         }
         rejectBusy(view(), [name])
         const isReached = !(await isLost(deps, volume))
-        // The fence would refuse the last write, but by then the data would be gone.
+        // Check now whether a later deploy has superseded this stack removal. The final write would be rejected, but by then the
+        // data would be gone.
         const overtaking = context.deploy && overtakingOfRemoval(view(), { ...context.deploy, ...inNamespace(context.namespace) })
         if (overtaking) throw overtaking
-        // What a move has kept may be all that is left of a lost volume.
+        // Delete the originals that earlier moves have kept, unless the volume's node is lost: they may then be all that is left.
         const sources = [...view().dataCopies()].filter(
           ({ kind, names }) => isReached && kind === 'source' && names.every((each) => each === name),
         )
@@ -212,13 +217,14 @@ export function bindingNamed(view: StoreView, { namespace }: Visibility, inputNa
   throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'volume', ref: inputName, candidates: names.slice(0, 10) })
 }
 
-/** Until here a volume has the name of its binding. */
+/** Converts the internal binding name to the name that users see. */
 function present(volume: Volume): Volume {
   return { ...volume, name: volume.namespace === undefined ? withoutEngineName(volume.name) : unscopedData(volume.name) }
 }
 
 /**
- * The tables do not know the volumes of global services, so the engines are asked.
+ * Rejects the removal of a namespace that still has volumes. The store does not record those of global services, so the engines
+ * are asked.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
 export async function rejectUnboundVolumes(deps: VolumeDeps, namespace: string): Promise<void> {
@@ -272,7 +278,8 @@ async function bindingFor(
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is missing', reason: 'data-unavailable' })
   }
   if (inspection.state === 'unknown') return empty ? { ...bind, awaits: 'creation' } : bind
-  // Choosing a copy does not accept a second writer. Binding the same copy again does.
+  // After a first bind, tasks still wait for any other container that writes the volume. Binding the same data again accepts such
+  // a writer.
   const isConfirmed =
     volumeOwnerOf(store.view(), name)?.node === node && mayBeSame(store.view().volume(name)?.mark, inspection.mark)
   if (!isConfirmed) return { ...bind, mark: inspection.mark, awaits: 'writers' }
@@ -293,7 +300,7 @@ async function deleteData(
   }
   const source = sourceOf(name)
   const view = store.view()
-  // Several slots on one node share a copy of sent files, which goes with the last of them.
+  // Slots on one node share the writable copy of uploaded files, so it is deleted only with the last of their bindings.
   const isShared = (other: string): boolean =>
     other !== name && sourceOf(other) === source && volumeOwnerOf(view, other)?.node === node
   if (isPath(source) || (isPath(name) && [...view.volumes()].some((other) => isShared(other.name)))) return
@@ -324,14 +331,15 @@ async function listVolumes({ store, engines, clock }: VolumeDeps): Promise<reado
   const view = store.view()
   const known = new Set([...knownBefore, ...knownCopies(view)])
   const copies = new Map<string, VolumeCopy[]>([...view.volumes(), ...view.automaticVolumes()].map(({ name }) => [name, []]))
-  // A copy of sent files is listed under its bindings, if it has any.
+  // The writable copy of uploaded files is listed under its bindings, if it has any.
   const ofPaths = new Set([...copies.keys()].filter(isPath).map(sourceOf))
   for (const { node, response } of responses) {
     for (const { name, driver, mountpoint, labels, isOurs, isOnNodeDisk } of response.filter((each) => !ofPaths.has(each.name))) {
       const owner = volumeOwnerOf(view, name)
       const isAdopted = owner === undefined ? view.volume(name) !== undefined && !isOnNodeDisk : owner.node === node.id
       const isInherited = view.volume(name) === undefined && view.cluster?.restoredFrom?.includes(labels[clusterLabel] ?? '')
-      // A copy without a record and metadata may be incomplete, so only an operator can evaluate it.
+      // Hide snapshot volumes, except those with neither a record nor metadata. These may be incomplete, and an operator must
+      // decide about them.
       if ((!isOurs && !isAdopted && !isInherited) || (holdsCopy(name) && isDescribed(known, name, response))) continue
       if (!copies.has(name)) copies.set(name, [])
       copies.get(name)?.push({ node: node.id, nodeName: node.name, driver, mountpoint, labels })
@@ -356,7 +364,10 @@ async function listVolumes({ store, engines, clock }: VolumeDeps): Promise<reado
   })
 }
 
-/** A service uses the volumes of the slots that it keeps and of its tasks that still stop. Scaled to 0, it keeps those of slot 1. */
+/**
+ * A service uses the volumes of its current slots, and of its tasks that are still stopping. Scaled to 0, it keeps those of slot
+ * 1.
+ */
 function usersByVolume(view: StoreView): ReadonlyMap<string, ReadonlySet<string>> {
   const users = new Map<string, Set<string>>()
   const add = (service: string, specVersion: number, slot: number): void => {

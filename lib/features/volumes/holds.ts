@@ -1,3 +1,7 @@
+/**
+ * Runs on the leader, and protects the volumes of stopped services from `docker volume prune`. A node "holds" a volume by making
+ * Docker see it as in use.
+ */
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { controllerLoop } from '../../control/manager/controllers/controller.js'
 import type { Controller } from '../../control/manager/controllers/leadership.js'
@@ -10,11 +14,11 @@ import { dataOfTask, slotsInUse, volumeOwnerOf } from '../../protocol/store/reso
 import { recordsSlotVolumes, slotVolumesOf } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
 
-/** A list is repeated, because a restart of the peer or `docker container prune` ends the holds. */
+/** The list is sent again at this interval, because a restart of the peer or `docker container prune` ends the holds. */
 const repeatMs = 30_000
 const gatherMs = 100
 
-/** Without a node, each node may have a volume of that name. */
+/** `node` is undefined for a global service's volume, which every node may have. */
 interface VolumeHold {
   readonly volume: string
   readonly node: string | undefined
@@ -30,7 +34,7 @@ interface SentHolds {
 export class VolumeHolds {
   readonly #deps: ControlDeps
   readonly #sent = new Map<string, SentHolds>()
-  /** By node, the last request. Requests take turns, so that an older list cannot overtake a newer one. */
+  /** By node, the last request. Requests are serialised, so that an older list cannot overwrite a newer one. */
   readonly #queueTails = new Map<string, Promise<void>>()
 
   constructor(deps: ControlDeps) {

@@ -21,7 +21,10 @@ import { TransferController } from './transfers/transfer-controller.js'
 import { volumeController } from './volume-controller.js'
 import { DatabaseWriters } from './writers/database-writers.js'
 
-/** Bound data: its marks, sizes, moves, copies and restores. */
+/**
+ * Wires up the manager side of volumes: the handlers, leader controllers and alerts that track which node has each volume's data,
+ * and that measure, move, snapshot and restore it.
+ */
 export function volumesManager(deps: FeatureDeps & { readonly bulk: BulkTransport }) {
   const { store, writer } = deps
   const finished = new FinishedTransfers(store, deps.clock)
@@ -66,6 +69,10 @@ export function volumesManager(deps: FeatureDeps & { readonly bulk: BulkTranspor
   })
 }
 
+/**
+ * Runs before a service is written. Rejects a spec that would lose access to a database, and records the nodes of its volumes
+ * that already exist.
+ */
 async function prepareData(deps: FeatureDeps, { service, spec, context }: SpecWrite) {
   const { store, engines } = deps
   await rejectDroppedDatabase(deps, store.view().service(service), spec)

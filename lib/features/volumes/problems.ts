@@ -1,4 +1,7 @@
-/** Finds the problems of volumes and their copies. Pure. */
+/**
+ * The built-in alerts ("problems") about volumes. A "transfer" is a move, a restore or the taking of a snapshot, which the code
+ * calls a `copy`. Finders raise the alerts, and endings decide how an alert that is no longer found was resolved.
+ */
 
 import { type FoundProblem, joinNonEmpty, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered, unknownBecause } from '../../control/manager/problem-outcome.js'
@@ -39,7 +42,8 @@ export const volumeProblems = {
 }
 
 function* findTransfers(context: ProblemContext): Generator<FoundProblem> {
-  // A backup reports its own failures, and its copy replaces no scheduled one.
+  // Skip the temporary snapshots of off-site backups. A backup reports its own failures, and does not count as a scheduled
+  // snapshot.
   const transfers = [...context.view.transfers()].filter((each) => !isRunCopy(each))
   const schedules = schedulesOf(context.view)
   const explained = new Set<string>()
@@ -154,7 +158,7 @@ function endOfCopies(context: ProblemContext, subject: string, sinceMs: number):
   return unknownBecause('no snapshot has succeeded since', subject === name ? undefined : `copies/${name}`)
 }
 
-/** Finds data whose copies are all out of reach. */
+/** Finds volumes whose snapshots are all on nodes that are down or gone. */
 function* findVolumes({ view }: ProblemContext): Generator<FoundProblem> {
   const copied = new Set([...view.dataCopies()].flatMap(({ kind, names }) => (kind === 'copy' ? names : [])))
   for (const name of copied) {

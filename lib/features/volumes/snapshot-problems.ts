@@ -1,4 +1,6 @@
-/** Finds scheduled snapshots that pause their tasks for long, or lack disk space. Pure. */
+/**
+ * Raises built-in alerts ("problems") for scheduled volume snapshots that pause their tasks for a long time, or lack disk space.
+ */
 import { formatMemory } from '../../base/text/size-text.js'
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'

@@ -1,4 +1,7 @@
-/** The part of `volumes` that moves, copies and restores data. */
+/**
+ * The client methods of `cluster.volumes` that move, snapshot (`copy`), restore, export and import data. Moves, snapshots and
+ * restores run on the leader as "transfers", which the client can poll until they finish.
+ */
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
@@ -80,7 +83,10 @@ function begun(source: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   })()
 }
 
-/** Moves all bound data off a node, and waits for that. Data that is bound there meanwhile follows. */
+/**
+ * Moves all volumes that are tied to a node off it, and waits for that. Repeats until none is left, since more may arrive
+ * meanwhile.
+ */
 export async function evacuate(calls: ClientCalls, node: string, o: Pick<TransferCall, 'signal' | 'onProgress'>): Promise<void> {
   for (;;) {
     const moves = await calls.call('volumes.evacuate', { node }, { deadlineMs: 5 * beginWithinMs, ...signalOf(o) })
@@ -90,7 +96,7 @@ export async function evacuate(calls: ClientCalls, node: string, o: Pick<Transfe
   }
 }
 
-/** A transfer outlives the leader, and so does this wait. */
+/** Polls a transfer until it finishes. Both the transfer and this wait survive a change of leader. */
 export async function awaitTransfer(calls: ClientCalls, first: VolumeTransfer, o: TransferCall): Promise<VolumeTransfer> {
   const { clock } = calls
   const endMs = clock.now() + (o.deadlineMs ?? Number.POSITIVE_INFINITY)

@@ -1,4 +1,7 @@
-/** Exports and imports tar archives. Loaded on first use. */
+/**
+ * The client side of exporting a volume to a tar archive, and importing one. Both can resume, and skip the data that the other
+ * side already has. Loaded on first use.
+ */
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
@@ -24,9 +27,9 @@ import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
 
 type Wait = (transfer: VolumeTransfer, o: TransferCall) => Promise<VolumeTransfer>
 
-/** The last piece of an import waits for the node's disk. */
+/** The timeout of each call. It is long because the last call of an import waits for the node's disk. */
 const stepMs = 600_000
-/** The first bytes of files that are taken for tar archives. */
+/** The magic bytes of unsupported formats, to give a clear error. */
 const otherPackers = { bzip2: /^425a68..3141/, xz: /^fd377a585a00/, zip: /^504b0304/, zstd: /^28b52ffd/ }
 
 export function archivesOver(
@@ -61,7 +64,8 @@ export function archivesOver(
         { cause },
       )
     } finally {
-      // A copy on another node is a scheduled one that was under way. If this call fails, the copy expires by itself.
+      // Delete the export's temporary snapshot. One on another node is a scheduled snapshot that was reused, and stays. If this
+      // call fails, the snapshot expires by itself.
       if (own !== null && own.from === own.to)
         await call('volumes.discard', { id: own.id }, { deadlineMs: 900 }).catch(() => undefined)
     }
@@ -106,7 +110,7 @@ export function archivesOver(
         onWarning: warnerOf(o, 'volume'),
       })
       let offset = 0
-      // The next piece is read while this one travels.
+      // Read the next chunk while this one is being sent.
       let sending: Promise<unknown> = Promise.resolve()
       try {
         for await (const frames of framesOf(changes, feedBytesMax * 0.8)) {
@@ -123,7 +127,7 @@ export function archivesOver(
         const isBadlyZipped = String((cause as { code?: string }).code).startsWith('Z_')
         const isDamaged = isBadlyZipped || isSkeinError(cause, 'ERR_SKEIN_BAD_MESSAGE')
         if (!(cause instanceof PermanentMirrorError) && !isDamaged) throw cause
-        // An archive that merely ends early may come again.
+        // Keep the upload of an archive that is merely truncated, so that a retry can resume it.
         if (cause instanceof PermanentMirrorError) await call('volumes.discard', { id }, step)
         throw new SkeinError(
           'ERR_SKEIN_INVALID_OPTION',

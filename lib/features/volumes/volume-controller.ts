@@ -8,12 +8,18 @@ import { nodeLevelOf } from '../../model/level.js'
 import type { Op } from '../../protocol/store/command.js'
 import { boundVolumesOfTask, hasMarks, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 
-/** The pause before a round. Until the round, a new volume cannot be told from its replacement; a shorter pause gathers less. */
+/**
+ * The delay before a round. A shorter one batches fewer changes, but until the round, the replacement of a new volume would go
+ * unnoticed.
+ */
 const firstPauseMs = 100
 /** The pause doubles up to this while work is left. */
 const pauseMaxMs = 600_000
 
-/** Records the marks of bound data. */
+/**
+ * Runs on the leader, and records a fingerprint ("mark") for each volume or directory once it exists on its node. Later tasks are
+ * checked against it, so that they do not start on data that was replaced.
+ */
 export function volumeController(deps: ControlDeps): Controller {
   const { store, engines } = deps
   return controllerLoop(deps, {

@@ -99,9 +99,12 @@ function statusOf(error: unknown): number {
   return error instanceof SkeinError ? (statusOfCode[error.code] ?? 503) : 500
 }
 
-/** At the limit, the connection that has been idle longest makes room. Otherwise idle clients could make every probe fail. */
+/** At the limit, closes the connection that has been idle longest. Otherwise idle clients could make every health probe fail. */
 function limitConnections(server: Server) {
-  /** The least recently used first. A request over TLS has another socket than its connection, so the key is the remote end. */
+  /**
+   * The least recently used first. Keyed by address, because with TLS a request's socket is a different object from the
+   * connection's.
+   */
   const open = new Map<string, { readonly socket: Socket; requests: number }>()
   const keyOf = ({ remoteAddress, remotePort, localAddress }: Socket): string => `${remoteAddress} ${remotePort} ${localAddress}`
   server.on('connection', (socket: Socket) => {

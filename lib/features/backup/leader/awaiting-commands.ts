@@ -3,7 +3,10 @@ import { schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
 import { groupOf } from '../../../protocol/store/resources/transfer/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
-/** The bindings whose backup waits for a service's backup command or `before` hook, either of which may hang. Pure. */
+/**
+ * Returns those of the named volumes whose backup must wait for a service's backup command or `before` hook, either of which may
+ * hang.
+ */
 export function awaitingCommands(view: StoreView, names: readonly string[]): readonly string[] {
   const modeOf = backupModesOf(view)
   const hooks = schedulesOf(view).filter(({ backup }) => backup.before !== undefined)

@@ -1,4 +1,7 @@
-/** Follows a running backup command, and fails unless it succeeds within its limits. */
+/**
+ * Reads, on the leader, the output of a service's backup command (such as a database dump) that runs in one of its tasks. It
+ * fails if the command fails, times out or prints nothing.
+ */
 import { abortable } from '../../../base/async/abort.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'

@@ -1,4 +1,7 @@
-/** Finds the data of removed services that a user has deleted. A backup is complete without it. */
+/**
+ * Finds volumes and directories that a user has deleted from a node after removing their service. The cluster still has their
+ * bindings (the records of which node has the data), but a backup counts as complete without them.
+ */
 
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'

@@ -1,4 +1,7 @@
-/** The RPC methods of off-site backups. */
+/**
+ * The manager's RPC handlers for off-site backups. A run is one backup, and the target is the directory or bucket that stores it.
+ * Whoever writes a backup asks for its plan, then streams each volume through `backups.data`.
+ */
 
 import { anySignal } from '../../../base/async/any-signal.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
@@ -67,7 +70,7 @@ export function offSiteHandlers(
         await levelReached(store, [{ what: 'a pinned backup', level: pinsLevel }], clock, { signal: context.signal })
         const target = guardedTarget(deps, scheduledTarget(deps).stored)
         await callBeforeDeadline(deps, target.url, context, (signal) => pinRun(target, name, { isPinned, signal }))
-        // The pin lies on the target. This entry changes nothing, but puts the call into the audit trail.
+        // The pin is stored on the target. This entry changes nothing, but puts the call into the audit trail.
         await submit([{ op: 'backups.record', history: {} }], context)
       }),
     'backups.status': async (_, { principal }) => {
@@ -103,7 +106,8 @@ async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise
   const lost = [...blobUses(view)].filter(({ blob }) => blob.holders.length === 0)
   return {
     cluster,
-    // A rehearsal does not succeed the real cluster, so its runs must not pass for that cluster's newest.
+    // A rehearsal (test restore) does not replace the real cluster, so its backups must not be mistaken for that cluster's
+    // newest.
     origin: isRehearsal(view) ? cluster : (view.cluster?.restoredFrom?.at(-1) ?? cluster),
     level: levelOf(view.cluster),
     wallMs: Math.floor(clock.wallMs()),

@@ -1,4 +1,7 @@
-/** Records the VOLUME paths of the services' images, so that the tables alone show which mounts the backups miss. */
+/**
+ * A controller on the leader that asks the nodes which VOLUME paths each service's image declares, and stores them. The store
+ * alone then shows which mounts the backups miss.
+ */
 
 import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'

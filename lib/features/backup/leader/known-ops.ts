@@ -1,4 +1,7 @@
-/** Keeps the cluster's record of its backups in step with the target. Pure. */
+/**
+ * Builds the operations that keep the cluster's list of off-site backups (runs) in step with what the target, a directory or
+ * bucket, really contains.
+ */
 import { knownBackups } from '../../../model/data/known-backups.js'
 import type { KnownBackup } from '../../../model/data/off-site.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -15,7 +18,10 @@ export function forgetOps(view: StoreView, names: readonly string[]): readonly O
   return recordsRestorePoints(view) && runs.length > 0 ? [{ op: 'backups.forget', runs }] : []
 }
 
-/** @param known As they were before the target was listed, because a client may finish a backup meanwhile. */
+/**
+ * The recorded backups that are missing or unusable on the target.
+ * @param known The recorded backups from before the target was listed, because a client may finish a backup meanwhile.
+ */
 export function lostBackups(known: readonly KnownBackup[], target: string, listed: readonly ListedBackup[]): readonly string[] {
   const usable = listed.filter(
     ({ state, objects }) => state === 'complete' || (state === 'incomplete' && !objects.has(damagedName)),

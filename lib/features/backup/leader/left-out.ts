@@ -1,4 +1,7 @@
-/** Names the locations that no backup holds, by the table of fates. Pure. */
+/**
+ * Lists the mounts whose data off-site backups do not include, each with the reason and a remedy (`cure`). `fateOf` decides for
+ * each kind of storage whether it must be reported.
+ */
 
 import { posix } from 'node:path'
 import { fateOf } from '../../../model/data/fates.js'
@@ -51,7 +54,7 @@ export function omissionsOf(
     // Slots differ only in the volumes that skein has created for them.
     for (const task of service.imageVolumesVersion === undefined ? tasks.slice(0, 1) : tasks)
       for (const location of notableLocationsOf(view, service, task, declared(service))) {
-        // A one-off job, or a task that only reads, follows the bindings of other services.
+        // A one-off job or a read-only task may mount data that is already backed up for another service.
         const isCovered = location.data !== undefined && saved.some((source) => isWithin(location.data?.source ?? '', source))
         const isWritten = location.mount?.readOnly !== true && location.kind !== 'process' && !wasEmpty(view, location)
         if (fateOf(location, 'backup') === 'named' && !isCovered && !found.get(location.target)?.isWritten)

@@ -1,4 +1,7 @@
-/** Finds the mounts that off-site backups miss, the volumes whose tasks they pause for long, and unsafe backup scripts. Pure. */
+/**
+ * Reports problems (built-in alerts) about off-site backups: mounts that they miss, volumes whose tasks they pause for long, and
+ * backup scripts that can hide a failure. The `endOf` functions decide when such a problem is resolved.
+ */
 
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered } from '../../../control/manager/problem-outcome.js'

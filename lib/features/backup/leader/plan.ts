@@ -1,4 +1,8 @@
-/** Finds what a run saves and pauses. Pure. */
+/**
+ * Decides which data an off-site backup saves, and which tasks it pauses. Each volume or directory is named by its binding, the
+ * record of which node has it. Its backup mode is `pause` (pause the writers for a snapshot), `live` (read it while in use),
+ * `command` (store a command's output) or `skip`.
+ */
 
 import {
   type BackupModeChoice,
@@ -24,12 +28,17 @@ import {
 import type { StoreView } from '../../../protocol/store/view.js'
 import { errexitAdvice, ignoresFailures } from './script-risks.js'
 
-/** A sent folder that no task has changed is lost with its node at no cost, because the state holds its files. */
+/**
+ * Whether a backup must include this data. An uploaded folder that no task has changed is skipped while its node is not ready,
+ * because the cluster state has its files.
+ */
 export function isSaved(view: StoreView, name: string, modeOf = backupModesOf(view)): boolean {
   if (modeOf(name).mode === 'skip') return false
-  // A move takes such a volume along with its task's others. In a backup it would add a pause that nobody has asked for.
+  // Skip volumes that skein bound automatically so that they move with a task's other data. Backing them up would add a pause
+  // that nobody has asked for.
   if (view.volume(name)?.automatic !== undefined) return false
-  // Data that a restore has yet to bring is missed. Otherwise a run without it would push out the runs that have it.
+  // Data that is still awaiting a restore counts as required. Otherwise a backup without it would be complete, and retention
+  // would delete the backups that have it.
   if (view.volume(name)?.awaits === 'restore') return true
   const owner = volumeOwnerOf(view, name)
   if (owner === undefined || sourcesWithData(view, [name]).length === 0) return false
@@ -42,9 +51,9 @@ export function savedBindings(view: StoreView): readonly string[] {
 }
 
 /**
- * The choice by which the data is read without a pause now, if any. A slot that sleeps, is stopped or was scaled away has no task
- * for its command, and would fail every backup. So its files are read instead, unless the command may dump data
- * that lies elsewhere.
+ * The `live` or `command` setting by which the data is read without a pause now, if any. A replica that sleeps, is stopped or was
+ * scaled away has no task to run its command, which would fail every backup. So its files are read instead, unless the command
+ * may dump data that is stored elsewhere.
  */
 function unpausedBy(view: StoreView, { mode, by }: DataMode): BackupModeChoice | undefined {
   if (by === undefined || mode !== 'command') return mode === 'live' ? by : undefined
@@ -54,7 +63,7 @@ function unpausedBy(view: StoreView, { mode, by }: DataMode): BackupModeChoice |
   return isAtRest && !mayBeDump ? undefined : by
 }
 
-/** The bindings of a group that are read together with `name`. Without a `choice`, they come from one moment. */
+/** The bindings of a group that are read together with `name`. Without a `choice`, they are captured at the same point in time. */
 export function readingOf(view: StoreView, name: string, group: readonly string[]) {
   const modeOf = backupModesOf(view)
   const choice = unpausedBy(view, modeOf(name))

@@ -1,4 +1,7 @@
-/** The project files of stacks in backups: which are saved, and how the leader reads them. They never fail a backup. */
+/**
+ * Backs up project files: the host paths of a Compose-mode stack's project that its services mount read-only. The leader decides
+ * which to save, and reads them from the stack's node. Unreadable files are reported, but never fail a backup.
+ */
 
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
@@ -29,8 +32,8 @@ import { throwIfAborted } from '../off-site/target.js'
 const reasonCharsMax = 300
 
 /**
- * The files that a run saves. Their mounts are also listed as left out, because a client of an earlier release ignores `files`.
- * A client that saves them removes those entries. Pure.
+ * The project files that a backup saves. Their mounts are also listed as left out, because a client of an earlier release ignores
+ * `files`. A client that saves them removes those entries.
  */
 export function plannedFiles(view: StoreView): { readonly files: readonly RunFiles[]; readonly leftOut: readonly LeftOut[] } {
   const all = composeStacks(view).flatMap((stack) =>
@@ -85,7 +88,10 @@ export function unsavedFiles(view: StoreView): readonly LeftOut[] {
   )
 }
 
-/** One tar archive, and then the outcome. The stack's record keeps a failure, which makes it a listed problem. */
+/**
+ * Streams a project path as one tar archive, followed by the outcome. A failure is stored in the stack's record, so that it is
+ * listed as a problem.
+ */
 export async function* archiveFiles(
   deps: FeatureDeps & { readonly bulk: BulkTransport },
   { path, ...of }: StackRef & { readonly path: string },
@@ -100,7 +106,8 @@ export async function* archiveFiles(
   try {
     const node = store.view().nodeByName(stack.node)
     if (node === undefined) throw new PermanentMirrorError(`${stack.node} is gone`)
-    // An empty directory in its place must not push out the backups that have the files.
+    // The node is still waiting for these files. Saving an empty directory instead would let retention delete the backups that
+    // have them.
     if (stack.awaited.includes(path)) throw new PermanentMirrorError(`${node.name} lacks it`)
     for await (const change of tarOf(readFiles(deps, node, project, signal), new Uint8Array())) {
       if (change.type === 'data') yield { type: 'data', bytes: change.bytes }

@@ -1,4 +1,8 @@
-/** Streams one state of a group of volumes. The leader holds the temporary copy, so the copy goes even if its reader is killed. */
+/**
+ * Streams a group of volumes from the leader into an off-site backup, in one consistent state. If tasks may be writing, it first
+ * takes a temporary snapshot (a copy), unless the backup mode is `live` or `command`. The leader owns that snapshot, so it is
+ * deleted even if the reader is killed.
+ */
 
 import { anySignal } from '../../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
@@ -137,7 +141,7 @@ export class BackupRunData {
     return [...writersOf(view, names).map(taskId), ...transfers.map(({ id }) => id)]
   }
 
-  /** The copy lies on the data's own node, or on another node if that disk is too full. */
+  /** Takes the temporary snapshot on the data's own node, or on another node if that disk is too full. */
   async #copy(names: readonly string[], from: Node, ids: string[], signal: AbortSignal) {
     const { store, clock } = this.#deps
     let reason = ''

@@ -1,4 +1,7 @@
-/** Runs the schedule on the leader. Between runs it checks the target, verifies, and removes old runs. */
+/**
+ * Takes scheduled off-site backups on the leader. A run is one backup, and the target is the directory or bucket that stores it.
+ * Between backups, the leader lists the target, verifies the latest backup, and deletes expired ones.
+ */
 
 import { anySignal } from '../../../base/async/any-signal.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
@@ -57,7 +60,7 @@ export function backupScheduleController(deps: FeatureDeps): ControllerLoop {
   })
 }
 
-/** One run or check. Faults of the target are recorded, so only a failure to record is thrown. */
+/** One backup or check. Errors of the target are recorded in the store, so only a failure to record is thrown. */
 class ScheduleRound {
   readonly #deps: FeatureDeps
   readonly #schedule: ScheduleRecord
@@ -115,7 +118,10 @@ class ScheduleRound {
     }
   }
 
-  /** Complete runs go only after a new complete run, and only after the verification that is due. */
+  /**
+   * Verifies, updates the records from the target, and applies retention. Complete backups are deleted only after a new complete
+   * one, and only after any verification that is due.
+   */
   async check({ mayPrune }: { readonly mayPrune: boolean }): Promise<void> {
     const { store, clock, cluster } = this.#deps
     await this.#verify()
@@ -169,7 +175,7 @@ class ScheduleRound {
     await this.#record({ verified: { failure: '', atMs: clock.wallMs() } })
   }
 
-  /** Lets the last good run follow what the target has. */
+  /** Updates the record of the last good backup to match what the target really has. */
   async #updateLastGoodRun(own: readonly ListedBackup[]): Promise<void> {
     const [{ good, verified }, { target }] = [this.#history, this.#schedule]
     const newest = own.find(({ state }) => state === 'complete')

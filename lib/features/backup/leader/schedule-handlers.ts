@@ -1,4 +1,7 @@
-/** The RPC methods that change the schedule. Copies of an app may call them at once. */
+/**
+ * The leader's RPC handlers that set, resume and remove the off-site backup schedule. Several instances of an app may call them
+ * concurrently. A target directory gets a marker, by which a missing mount is noticed later.
+ */
 
 import { Semaphore } from '../../../base/async/semaphore.js'
 import { SkeinError } from '../../../base/errors.js'
@@ -28,7 +31,8 @@ export function scheduleHandlers(
   atLevel: (context: CallContext) => Promise<unknown>,
 ): Handlers<'backups.schedule' | 'backups.resume' | 'backups.unschedule'> {
   const [{ store, clock }, { submit, once }] = [deps, deps.writer]
-  // Each change builds on the one before it. None waits for a target during its turn, because a target may hang.
+  // Changes are serialised, because each builds on the one before it. None contacts the target while it holds this lock, because
+  // a target may hang.
   const changes = new Semaphore(1)
   const markSerially = createSerialMarker(deps)
   const mark = (location: BackupTarget, context: CallContext) =>
@@ -71,7 +75,10 @@ export function scheduleHandlers(
   }
 }
 
-/** The call is repeated for new credentials. The default rules would then delete runs that the present rules keep. */
+/**
+ * Omitted rules keep their current values. The call may be repeated just to change credentials, and the default rules would then
+ * delete backups that the current ones keep.
+ */
 function rulesAfter(named: Pick<BackupScheduleSpec, Rule>, was: ScheduleRecord | undefined): Pick<ScheduleRecord, Rule> {
   const present = was ?? { ...scheduleDefaults, timezone: defaultTimezone }
   const { cron = present.cron, timezone = present.timezone, prune = was?.prune } = named

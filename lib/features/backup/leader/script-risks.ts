@@ -1,4 +1,7 @@
-/** Finds the ways in which a backup script can fail and still exit with 0. It reads common scripts, and is no parser. Pure. */
+/**
+ * Finds the ways in which a shell script that is used as a backup command can fail and still exit with 0. These are heuristics
+ * for common scripts, not a full parser.
+ */
 
 /** Here-documents, escapes, quotes and comments: what they contain does not separate the script's commands. */
 const heredoc = /<<-?\s*(['"]?)(\w+)\1([^\n]*)\n[\s\S]*?^\s*\2$/gm

@@ -1,4 +1,7 @@
-/** What the tables say of off-site backups: their status and their problems. Pure. */
+/**
+ * Derives the status of off-site backups, and their problems (the alerts that `skein status` lists), from the cluster state. A
+ * "run" is one off-site backup. Pure.
+ */
 
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered, unknownBecause } from '../../../control/manager/problem-outcome.js'
@@ -13,12 +16,13 @@ import { omissionsOf } from './left-out.js'
 import { endOfBackupPause, endOfMissedMounts, findBackupPauses, findCarelessScripts, findMissedMounts } from './mount-problems.js'
 import { describeBindings, savedBindings } from './plan.js'
 
+/** `finders` detect current problems. `endings` decide, for each kind of problem, what to report once it is no longer detected. */
 export const backupProblems = {
   finders: [findProblems, findMissedMounts, findBackupPauses, findCarelessScripts],
   endings: { backup: endOfProblem, unsaved: endOfMissedMounts, backupPause: endOfBackupPause, backupScript: endOfMissedMounts },
 }
 
-/** The part that every viewer may read. */
+/** The part of the status that the viewer role may read. It does not reveal where the backups are stored. */
 export function backupStatus(view: StoreView, wallMs: number): BackupStatus {
   const [record, history] = [view.backupSchedule(), view.backupHistory()]
   const { good, running, ended, verified } = history
@@ -90,7 +94,10 @@ function* findProblems({ view, wallMs }: ProblemContext): Generator<FoundProblem
     )
 }
 
-/** A new schedule hides an overdue run, but only a complete run is evidence. */
+/**
+ * Decides how a problem that is no longer detected has ended. Changing the schedule can hide a failed or overdue backup, so that
+ * problem counts as recovered only if a backup has succeeded since it began.
+ */
 function endOfProblem({ view, nowMs, wallMs }: ProblemContext, subject: string, sinceMs: number): ProblemOutcome {
   if (view.backupSchedule() === undefined) return closedBecause('the schedule was removed')
   const { atMs = 0 } = view.backupHistory().succeeded ?? {}

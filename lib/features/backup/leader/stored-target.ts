@@ -1,4 +1,9 @@
-/** The sealed part of the schedule, and the marker by which managers know that they see the same directory. */
+/**
+ * How the leader stores, opens and checks the backup schedule's target, which is an S3 bucket or a directory. The location,
+ * credentials and backup key are kept encrypted ("sealed") in the cluster state.
+ *
+ * The marker is a file with a random id in the target. Managers compare it to confirm that they all see the same directory.
+ */
 import { randomUUID } from 'node:crypto'
 import { abortable } from '../../../base/async/abort.js'
 import { anySignal } from '../../../base/async/any-signal.js'
@@ -35,12 +40,15 @@ export function scheduledTarget(deps: FeatureDeps): { readonly schedule: Schedul
   return { schedule, stored: unsealTarget(deps, schedule) }
 }
 
-/** A manager's own environment adds nothing, so that every leader reaches the same target. */
+/** Ignores this manager's environment variables, so that every leader reaches the same target. */
 export function targetOf({ clock }: FeatureDeps, input: BackupTarget): ObjectStore {
   return openTarget(input, clock, {})
 }
 
-/** A directory's marker is checked before each write and each listing, so nothing lands on the disk below a missing mount. */
+/**
+ * Opens the target. For a directory, the marker is checked before each write and listing, so that nothing is written to the local
+ * disk while the directory is not mounted.
+ */
 export function guardedTarget(deps: FeatureDeps, stored: StoredTarget): ObjectStore {
   const target = targetOf(deps, stored)
   if (!isDirectory(stored.url)) return target
@@ -83,8 +91,10 @@ export async function markerOf(target: ObjectStore, signal: AbortSignal | undefi
 }
 
 /**
- * Proves that the leader can write and list, and that every manager sees the same directory. Resolves with the marker.
- * With `isInUse`, a manager may be away: an app must be able to repeat its schedule at each start, and each write checks the marker.
+ * Writes the marker and resolves with it. Checks that the leader can write and list, and that every manager sees the same
+ * directory.
+ * With `isInUse`, unreachable managers are tolerated: an app must be able to set the same schedule at each start, and each write
+ * checks the marker anyway.
  * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION
  */
 export async function markTarget(

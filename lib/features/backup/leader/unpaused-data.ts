@@ -1,4 +1,10 @@
-/** Reads a volume in the modes `live` and `command`, which need no pause and no temporary snapshot. */
+/**
+ * Reads a volume for an off-site backup without pausing its tasks or taking a temporary snapshot. In the backup mode `live`, the
+ * files are archived while in use. In the mode `command`, the output of a command in the task, such as a database dump, is
+ * stored.
+ *
+ * Runs on the leader. A volume is identified by its binding, the record of which node has its data.
+ */
 
 import { createHash, randomUUID } from 'node:crypto'
 import { posix } from 'node:path'
@@ -30,13 +36,16 @@ import { throwIfAborted } from '../off-site/target.js'
 import { atMost, commandOutput, rereadError } from './command-output.js'
 import { pipefailAdvice, pipefailCheck } from './script-risks.js'
 
-/** An older node archives a vanishing file as zeros, recognises no database, and cannot kill a command. */
+/**
+ * The feature level that these modes need. An older node archives a vanishing file as zeros, recognises no database, and cannot
+ * kill a command.
+ */
 const modesLevel = 7
 const pollMs = 500
 /** Exits with 0 if the path exists, with 3 if it does not, and with 4 if the task's user may not look there. */
 const findPath = `[ ! -e "$1" ] || exit 0; up=$1; until [ -e "$up/" ]; do up=\${up%/*}; done; [ -x "$up/" ] && exit 3; exit 4`
 
-/** What reading a volume has found out, besides its bytes. */
+/** The warnings collected while a volume is read. */
 interface ArchiveWarnings {
   readonly omissions: string[]
   /** Why a restore would put the archive's database in the wrong directory. */
@@ -45,14 +54,17 @@ interface ArchiveWarnings {
 
 export class UnpausedData {
   readonly #deps: FeatureDeps & { readonly bulk: BulkTransport }
-  /** The bindings whose command runs. Two at once would share their temporary files. */
+  /** The volumes whose backup command is running. Two commands for one volume would share their temporary files. */
   readonly #running = new Set<string>()
 
   constructor(deps: FeatureDeps & { readonly bulk: BulkTransport }) {
     this.#deps = deps
   }
 
-  /** One archive, closed by its `archived`. @throws {SkeinError} ERR_SKEIN_BUSY if another attempt may succeed */
+  /**
+   * Yields the volume's archive as `data` items, followed by one `archived` item.
+   * @throws {SkeinError} ERR_SKEIN_BUSY if another attempt may succeed
+   */
   async *read(binding: string, choice: BackupModeChoice, signal: AbortSignal): AsyncGenerator<GroupItem> {
     const [node, { mode }] = [senderOf(this.#deps.store.view(), binding), choice.setting]
     const warnings: ArchiveWarnings = { omissions: [] }
@@ -130,6 +142,7 @@ export class UnpausedData {
     const output = limited(
       commandOutput(clock, timeoutMs, (over) => callTask(node.id, task, request, anySignal([signal, over])), silenceMs),
     )
+    // The path in the container to which a file that identifies a database would be restored, if the archive has one.
     let marker: string | undefined
     const listener: ArchiveListener = {
       onWarning: (text) => warnings.omissions.push(text),
@@ -182,7 +195,7 @@ export class UnpausedData {
     await store.submit([{ op: 'backups.record', history: { withoutPipefail } }], { by: 'leader', signal })
   }
 
-  /** Looks in the task, because an image's VOLUME may cover a part of the volume. */
+  /** Checks whether a path exists. The check runs inside the task, because an image's VOLUME may cover a part of the volume. */
   async #find(node: Node, task: string, path: string, signal: AbortSignal): Promise<'present' | 'missing' | 'hidden'> {
     const failure = (reason: string) => rereadError(`the task could not be checked for ${path}: ${reason}`)
     const code = await this.#exitCodeOf(['/bin/sh', '-c', findPath, 'sh', path], node, task, signal).catch((error: unknown) => {

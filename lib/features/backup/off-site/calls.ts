@@ -1,4 +1,7 @@
-/** The members of `cluster.backups` that do work in the caller's process. Loaded on first use. */
+/**
+ * The methods of `cluster.backups` that do work in the client's process: making an off-site backup (a "run"), and deriving the
+ * encryption key for a schedule. The target is the bucket or directory that stores the backups. Loaded on first use.
+ */
 
 import { anySignal } from '../../../base/async/any-signal.js'
 import { timerMaxMs } from '../../../base/clock.js'
@@ -32,7 +35,7 @@ export { listRuns, verifyRun } from './read-run.js'
 export { presentBackupPlan } from './write-run.js'
 export { openTarget }
 
-/** The caller of `schedule` may have no way to the target. */
+/** Limits the check of the passphrase against the last backup. A client that sets a schedule may be unable to reach the target. */
 const inspectTimeoutMs = 5_000
 
 export async function runOffSiteBackup(deps: ClientDeps, input: SealedTarget, options?: BackupRunOptions): Promise<BackupRun> {
@@ -64,7 +67,7 @@ export async function runOffSiteBackup(deps: ClientDeps, input: SealedTarget, op
       ...contentsOf(manifest),
     }
     const all = [...warnings, ...manifest.warnings]
-    // Below feature level 7, a manager takes every report for a complete backup.
+    // Below feature level 7, a manager treats every reported backup as complete.
     if (manifest.missing.length === 0 || report.isIncomplete)
       await call('backups.report', report, signalOf(o)).catch((error) =>
         all.push(`the cluster has not recorded this backup: ${messageOf(error)}`),
@@ -83,7 +86,7 @@ export async function runOffSiteBackup(deps: ClientDeps, input: SealedTarget, op
   }
 }
 
-/** Undefined unless the schedule deletes old backups at this location. */
+/** Predicts what retention will do with this backup. Undefined unless the schedule deletes old backups at this location. */
 async function forecast({ call, clock }: ClientDeps, location: BackupTarget, done: BackupRun, signal: AbortSignal) {
   const { schedule } = await call('backups.status', {}, { signal })
   if (schedule?.url !== location.url || schedule.prune === false) return undefined
@@ -103,12 +106,15 @@ export async function scheduleBackups(deps: ClientDeps, spec: BackupScheduleSpec
   return s3.sessionToken === undefined ? warnings : [...warnings, expiring]
 }
 
-/** A passphrase is typed only once, so it is tried on the cluster's last run. If it fits, that run's key serves again. */
+/**
+ * Derives the encryption key. The user types the passphrase only once, so it is tried on the cluster's last backup to detect a
+ * typo. If it decrypts that backup, the same key is reused.
+ */
 async function keyFor({ call, clock }: ClientDeps, { passphrase, ...location }: SealedTarget, o: Call | undefined) {
   const [{ cluster }, late] = [await call('status', {}, signalOf(o)), new AbortController()]
   const cancel = clock.after(inspectTimeoutMs, () => late.abort())
   const signal = anySignal([late.signal, o?.signal ?? []].flat())
-  // The first write reports a fault of the target.
+  // Errors from the target are ignored here, because the first write reports them.
   const findKey = async () => earlierKey(openTarget(location, clock), cluster, { passphrase, signal })
   const earlier = await findKey().catch(() => undefined)
   cancel()

@@ -1,4 +1,7 @@
-/** A directory as a target. Only the last part of its path is ever created, so most missing mounts are noticed. */
+/**
+ * Stores off-site backups in a directory (a `file:` URL), with one file per object. The directory's parents are never created, so
+ * a missing mount usually causes an error.
+ */
 import { randomBytes } from 'node:crypto'
 import { mkdir, open, readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -10,7 +13,10 @@ import { rename } from '../../../base/storage/busy-files.js'
 import { targetOutage } from './outages.js'
 import { type ObjectStore, objectBytesMax, type StoredObject, targetFault, targetFullMessage, throwIfAborted } from './target.js'
 
-/** By directory. A network mount that hangs must not take all four of Node's threads for files, which the Raft log needs too. */
+/**
+ * A concurrency limiter for each directory. A hung network mount must not occupy all four threads of Node's pool, which the Raft
+ * log needs too.
+ */
 const queues = new Map<string, ReturnType<typeof limitConcurrency>>()
 /** What NFS, SMB and FUSE mounts report while their server is unreachable. */
 const outageCodes = new Set<unknown>([

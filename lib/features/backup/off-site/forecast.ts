@@ -1,4 +1,7 @@
-/** Predicts what the schedule's retention will do with a manual backup, by playing the next scheduled ones. Pure. */
+/**
+ * Predicts when the schedule's retention rules will delete a manual backup, and which older backups it displaces, by simulating
+ * the next scheduled backups. Pure.
+ */
 import { nextCronMs } from '../../../model/apps/cron.js'
 import type { BackupRun, BackupSchedule } from '../../../protocol/contract/data/off-site.js'
 import { type ListedBackup, runName } from './layout.js'

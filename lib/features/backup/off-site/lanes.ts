@@ -1,6 +1,9 @@
 import type { RunBinding } from '../../../protocol/contract/data/off-site.js'
 
-/** The first lane, and the commands of four namespaces. Each lane holds an object in memory. */
+/**
+ * How many lanes are read concurrently: the first lane, plus the backup commands of four namespaces. Each lane buffers one backup
+ * object in memory.
+ */
 export const lanesAtOnce = 5
 
 /**

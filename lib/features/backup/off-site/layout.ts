@@ -1,9 +1,12 @@
-/** The names of runs and their objects, and what a listing tells of them. See docs/reference/backup-format.md. Pure. */
+/**
+ * The layout of off-site backups in a bucket or directory. Each backup (a "run") is a folder with a header (`head`), numbered
+ * data objects and a manifest. Its state can be derived from a listing alone. See docs/reference/backup-format.md. Pure.
+ */
 import type { StoredRun } from '../../../protocol/contract/data/off-site.js'
 import type { StoredObject } from './target.js'
 
 export interface ListedBackup extends StoredRun {
-  /** By their names within the run. */
+  /** Keyed by the object's name within the backup's folder. */
   readonly objects: ReadonlyMap<string, StoredObject>
   /** The name of its manifest. */
   readonly manifest: string | undefined
@@ -32,12 +35,12 @@ export function objectName(number: number): string {
   return String(number).padStart(8, '0')
 }
 
-/** The name has the number of data objects, so that a listing shows a loss without the passphrase. */
+/** The name includes the number of data objects, so that a listing reveals lost objects without the passphrase. */
 export function manifestName(objects: number, lacking: number): string {
   return `manifest-${objects}${lacking > 0 ? '-incomplete' : ''}`
 }
 
-/** Newest first. Other keys are ignored. */
+/** Groups a listing's objects into backups, newest first. Keys that belong to no backup are ignored. */
 export function runsIn(objects: readonly StoredObject[]): readonly ListedBackup[] {
   const runs = new Map<string, { cluster: string; startedAt: Date; objects: Map<string, StoredObject> }>()
   for (const object of objects) {

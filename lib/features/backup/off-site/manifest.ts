@@ -1,4 +1,7 @@
-/** A run's head and manifest. See docs/reference/backup-format.md. Pure. */
+/**
+ * The metadata of one off-site backup (a "run"). The head is an unencrypted line with the format version and the key's salt. The
+ * manifest lists what was saved, and which numbered objects hold it. See docs/reference/backup-format.md. Pure.
+ */
 import { SkeinError } from '../../../base/errors.js'
 import { releaseLevel } from '../../../base/version.js'
 import { array, boolean, natural, object, oneOf, optional, type Read, string } from '../../../base/wire/decode.js'
@@ -11,13 +14,19 @@ import { objectName } from './layout.js'
 /** Format 2 compresses volumes. Every manager can read it from this feature level on. */
 export const compressionLevel = 7
 const newestFormat = 2
-/** A failed upload repeats this much. Smaller objects cost more requests and longer listings. */
+/**
+ * The size of one data object, and so the amount that a failed upload repeats. Smaller objects cost more requests and longer
+ * listings.
+ */
 export const objectBytes = 16 * 1024 * 1024
-/** A seal adds a nonce and a tag. */
+/** Encryption adds a nonce and an authentication tag to each object. */
 export const sealBytes = 28
 
 const readHead = object({ run: string, release: string, level: natural, origin: string, salt: string, check: string })
-/** Its objects have consecutive numbers. `gzipBytes` is the compressed size, and is absent if the stream is not compressed. */
+/**
+ * A stream is the cluster state or one archive, split into consecutively numbered objects. `gzipBytes` is the compressed size,
+ * and is absent if the stream is not compressed.
+ */
 const stream = object({ first: natural, count: natural, sizeBytes: natural, gzipBytes: optional(natural) })
 const named = { namespace: optional(string), name: string }
 const volume = object({
@@ -44,7 +53,10 @@ export const readManifest = object({
   endedAtMs: natural,
   state: stream,
   volumes: array(volume),
-  /** Archives that do not fit their mounts. Their bindings are `missing`, and only a restore that names this backup reads them. */
+  /**
+   * Archives that would be restored to the wrong directory. Their volumes also count as `missing`, and only a restore that names
+   * this backup reads them.
+   */
   misplaced: optional(array(volume)),
   files: optional(array(files)),
   withoutData: array(string),
@@ -66,7 +78,10 @@ export function headLine(head: BackupRunHeader): string {
   return `skein run ${format} ${checksum(json)} ${json}\n`
 }
 
-/** Undefined if the line is damaged. @throws {SkeinError} ERR_SKEIN_PRECONDITION (of a newer release) */
+/**
+ * Parses the head. Returns undefined if the line is damaged.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if a newer release wrote it
+ */
 export function headIn(line: string, location: string): BackupRunHeader | undefined {
   if (Number(/^skein run (\d{1,9}) /.exec(line)?.[1]) > newestFormat) throw ofNewerRelease(location, undefined)
   const [, crc, json = ''] = /^skein run [12] ([0-9a-f]{8}) (\{.*\})\n$/.exec(line) ?? []
@@ -98,14 +113,17 @@ export function labelOf(data: InNamespace & { readonly name: string }): string {
   return qualifiedName(data, data.name)
 }
 
-/** The member of a plan or a run that lists its project files. */
+/** Builds the `projectFiles` property of a backup plan or result. It is omitted if there are no files. */
 export function presentProjectFiles(
   files: readonly (InNamespace & { readonly path: string })[] = [],
 ): Pick<BackupRun, 'projectFiles'> {
   return files.length === 0 ? {} : { projectFiles: files.map((each) => qualifiedName(each, each.path)) }
 }
 
-/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the run lacks a volume */
+/**
+ * Converts a manifest to the public description of a complete backup.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the backup lacks a volume
+ */
 export function completeRun(manifest: BackupManifest, sizeBytes: number): BackupRun {
   const { run: name, cluster, startedAtMs, volumes, missing, leftOut, skipped } = manifest
   const warnings = [...new Set([...manifest.warnings, ...volumes.flatMap(({ omissions }) => omissions)])]

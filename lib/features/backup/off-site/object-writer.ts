@@ -1,14 +1,20 @@
-/** Compresses and encrypts a backup's streams into numbered objects, and uploads a few at a time. */
+/**
+ * Compresses and encrypts ("seals") the streams of an off-site backup into numbered objects, and uploads a few at a time. A
+ * stream is the cluster state or one archive.
+ */
 import { sealer } from '../../../protocol/security/index.js'
 import { Compressor } from './compression.js'
 import { keyOf, objectName } from './layout.js'
 import { type ManifestStream, objectBytes } from './manifest.js'
 import type { ObjectStore } from './target.js'
 
-/** Each holds one object in memory, and each writer fills one more. */
+/** The limit on concurrent uploads. Each holds one object in memory, and each writer fills one more. */
 const uploadsMax = 2
 
-/** The objects of a stream have consecutive numbers, so each writer of a backup has a range. This one holds 160 TB. */
+/**
+ * The objects of a stream have consecutive numbers, so each writer of a backup gets its own range. One range is enough for 160
+ * TB.
+ */
 const numbersPerWriter = 10_000_000
 
 export class ObjectWriter {
@@ -21,12 +27,12 @@ export class ObjectWriter {
   #compressor: Compressor | undefined
   #object: { sealer: ReturnType<typeof sealer>; sizeBytes: number } | undefined
 
-  /** @param to.head The head's line, which every seal covers. */
+  /** @param to.head The backup's header line, which the encryption of every object authenticates. */
   constructor(to: { target: ObjectStore; run: string; head: string; key: Uint8Array; signal: AbortSignal }) {
     this.#to = to
   }
 
-  /** The target's error. It ends the run, whereas an error of a stream's source concerns only that stream. */
+  /** The first upload error. It fails the whole backup, whereas an error from a stream's source affects only that stream. */
   get failure(): unknown {
     return this.#shared.failure
   }
@@ -40,7 +46,7 @@ export class ObjectWriter {
     return other
   }
 
-  /** Gives up a stream that has not ended. Its objects stay on the target. */
+  /** Starts a new stream. An unfinished one is abandoned, and its objects stay on the target. */
   begin(): void {
     this.#object = undefined
     this.#stream = { first: this.#next, sizeBytes: 0, storedBytes: 0 }

@@ -1,4 +1,7 @@
-/** Reads a target's URL. Opening a target does no I/O. */
+/**
+ * Validates the URL and credentials of a backup target (an S3 bucket or a directory), and opens it as an object store. Opening
+ * does no I/O.
+ */
 import { createHash } from 'node:crypto'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -12,7 +15,7 @@ import type { ObjectStore } from './target.js'
 
 type Env = Readonly<Record<string, string | undefined>>
 
-/** S3 allows keys of 1,024 bytes, and a run's own part takes less than 100. */
+/** S3 allows keys of 1,024 bytes, and skein appends fewer than 100 to the prefix. */
 const prefixBytesMax = 900
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
@@ -30,7 +33,10 @@ export function isDirectory(url: string): boolean {
   return url.startsWith('file:')
 }
 
-/** Checks a target, and fills in the environment. No error repeats the URL, which may hold a password by mistake. */
+/**
+ * Validates a target, and fills in S3 settings from environment variables. No error repeats the URL, which may hold a password by
+ * mistake.
+ */
 export function resolveTarget(input: BackupTarget, env: Env = process.env): { readonly url: string; readonly s3: S3Access } {
   const invalid = (option: string, message: string) => invalidOption(option, `${option}: ${message}`, undefined)
   const url = typeof input?.url === 'string' ? input.url.replace(/(?<=[^/])\/+$/, '') : ''

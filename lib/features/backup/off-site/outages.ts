@@ -1,4 +1,7 @@
-/** Lets a backup wait for a target that is down, because starting over repeats every pause and upload. */
+/**
+ * Lets an off-site backup wait while its target (the bucket or directory) is down. Starting over would pause the services and
+ * upload everything again.
+ */
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -6,13 +9,13 @@ import { retry } from '../../../base/retry.js'
 import { notifyListener } from '../../../base/user-code.js'
 import { type ObjectStore, targetFault, throwIfAborted } from './target.js'
 
-/** For each request. It is well below the hour after which an unfinished backup counts as abandoned. */
+/** How long each request is retried. It is well below the hour after which an unfinished backup counts as abandoned. */
 const outageMaxMs = 15 * 60_000
 const retryAfterMs = 10_000
 
 const outages = new WeakSet<SkeinError>()
 
-/** A failure that may pass without anybody's help, unlike wrong credentials or a full disk. */
+/** Creates an error that is marked as transient, unlike those for wrong credentials or a full disk. */
 export function targetOutage(location: string, reason: string, cause?: unknown): SkeinError {
   const error = targetFault(location, reason, cause)
   outages.add(error)

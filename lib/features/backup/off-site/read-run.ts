@@ -1,4 +1,7 @@
-/** Lists, opens and verifies runs. It needs no cluster. */
+/**
+ * Lists, opens and verifies off-site backups ("runs") in a bucket or directory, without needing a cluster. A backup consists of
+ * an unencrypted header (the head), numbered encrypted objects, and a manifest that describes them.
+ */
 import { assert } from '../../../base/assert.js'
 import { anySignal } from '../../../base/async/any-signal.js'
 import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
@@ -27,9 +30,12 @@ import type { ObjectStore, StoredObject } from './target.js'
 export interface OpenedBackup {
   readonly name: string
   readonly manifest: BackupManifest
-  /** Also opens the state. */
+  /** Also decrypts the backup file that `state` yields. */
   readonly key: PassphraseKey
-  /** The newer runs that lack a volume or a manifest, of its cluster or of one that may succeed it. Empty for a named run. */
+  /**
+   * The newer backups that were skipped because they lack a volume or a manifest. They belong to the same cluster or to a
+   * possible successor. Empty if the backup was opened by name.
+   */
   readonly passedOver: readonly StoredRun[]
   /** The manifests of the incomplete ones among them, if the caller has read them. */
   readonly newer?: readonly BackupManifest[]
@@ -46,7 +52,7 @@ type Opener = Pick<RunSource, 'run' | 'signal'> & ({ readonly passphrase: string
 
 /** Readers get pieces of this size, so that they can yield to the event loop. */
 const pieceBytes = 1024 * 1024
-/** The downloads that run while an object is consumed. */
+/** How many objects are downloaded ahead while one is consumed. */
 const aheadMax = 2
 
 export async function listRuns(target: ObjectStore, signal?: AbortSignal): Promise<readonly ListedBackup[]> {
@@ -62,7 +68,8 @@ export async function objectsIn(
 }
 
 /**
- * Opens the named run, or else the newest that holds all volumes. It never falls back to an older run by itself.
+ * Opens the named backup, or else the newest that holds all volumes. If that one is damaged, it throws instead of falling back to
+ * an older one.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_LOCKED, ERR_SKEIN_CORRUPT, ERR_SKEIN_PRECONDITION
  */
 export async function openRun(target: ObjectStore, o: Opener): Promise<OpenedBackup> {
@@ -74,7 +81,7 @@ export async function openRun(target: ObjectStore, o: Opener): Promise<OpenedBac
   return opened
 }
 
-/** Reads every byte of a run. It marks a damaged run on the target, so that the schedule does not count on that run. */
+/** Reads every byte of a backup. A damaged backup is marked on the target, so that the schedule does not rely on it. */
 export async function verifyRun(target: ObjectStore, o: Opener): Promise<BackupRun> {
   const runs = await listRuns(target, o.signal)
   const { run, keyed } = await choose(target, runs, o)
@@ -89,7 +96,7 @@ export async function verifyRun(target: ObjectStore, o: Opener): Promise<BackupR
     const newer = passedOver.map((each) => `the newer backup ${each.name} is ${each.state}`)
     return completeRun({ ...manifest, warnings: [...manifest.warnings, ...newer] }, run.sizeBytes)
   } catch (error) {
-    // A key that may only read cannot leave the mark.
+    // Read-only credentials cannot write the mark.
     if (isSkeinError(error, 'ERR_SKEIN_CORRUPT')) await target.put(mark, [], o.signal).catch(() => undefined)
     throw error
   }
@@ -107,8 +114,8 @@ export async function earlierKey(target: ObjectStore, cluster: string, o: Opener
 type Keyed = { readonly head: string; readonly key: PassphraseKey }
 
 /**
- * Several clusters may share a prefix, and the passphrase may tell them apart. A restored cluster succeeds its origin,
- * unless both have written runs side by side, as a shop and its clone for staging do.
+ * Chooses the backup to open. Several clusters may share a prefix, and the passphrase may tell them apart. A restored cluster
+ * supersedes the original, unless both wrote backups during the same period, as production and its staging clone do.
  */
 async function choose(
   target: ObjectStore,
@@ -154,7 +161,10 @@ async function headOf(target: ObjectStore, run: ListedBackup, { signal }: Opener
   return { ...head, line }
 }
 
-/** Undefined if the run has lost the object. A removal deletes the manifest first, which tells it from damage. */
+/**
+ * Downloads one object. Returns undefined if it is lost, and throws if the whole backup is being removed. Removal deletes the
+ * manifest first, which distinguishes the two cases.
+ */
 async function objectOf(target: ObjectStore, run: ListedBackup, name: string, signal: AbortSignal | undefined, into?: Buffer) {
   const bytes = await target.get(keyOf(run.name, name), signal, into)
   if (bytes !== undefined || (await target.get(keyOf(run.name, run.manifest ?? ''), signal)) !== undefined) return bytes
@@ -225,7 +235,8 @@ async function* readAhead(
 ): AsyncGenerator<Uint8Array> {
   const [left, ahead] = [new AbortController(), [] as Promise<Uint8Array>[]]
   const over = signal === undefined ? left.signal : anySignal([signal, left.signal])
-  // The objects take turns in these buffers. New ones would pile up until a full collection, and memory would grow with the run.
+  // These buffers are reused in rotation. New ones would pile up until a full garbage collection, and memory use would grow with
+  // the backup's size.
   const buffers = names.slice(0, aheadMax + 1).map(() => Buffer.allocUnsafeSlow(objectBytes + sealBytes))
   const begin = (at: number) => read(names[at] as string, over, buffers[at % buffers.length] as Buffer)
   try {

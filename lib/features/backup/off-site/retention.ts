@@ -1,4 +1,7 @@
-/** Decides which runs go, and removes them. */
+/**
+ * Retention of off-site backups ("runs"): decides which have expired, deletes them, and pins those that must stay. An incomplete
+ * backup lacks a volume; an unfinished one has no manifest yet.
+ */
 import { SkeinError } from '../../../base/errors.js'
 import { offsetMs } from '../../../model/apps/cron-gap.js'
 import type { Retention } from '../../../model/data/off-site.js'
@@ -15,41 +18,46 @@ export interface RetentionPolicy {
   readonly needed?: readonly string[]
 }
 
-/** A writer puts its head again this often, also while it waits for a copy. */
+/** A backup in progress uploads its header again this often, even while it waits for a volume snapshot. */
 export const heartbeatMs = 300_000
-/** A run without a manifest is abandoned after this silence. It spans many heartbeats, so a slow writer keeps its run. */
+/**
+ * A backup without a manifest counts as abandoned after this long without a write. It spans many heartbeats, so a slow backup is
+ * not deleted.
+ */
 const abandonedMs = 3_600_000
 const dayMs = 86_400_000
 
 /**
- * The cluster's runs that are no longer needed. Time alone pushes out no complete run; only newer complete runs do.
- * A pinned run neither goes nor takes another's place. Pure.
+ * The cluster's backups that are no longer needed. A complete backup never expires through age alone; only newer complete backups
+ * displace it. A pinned backup never expires, and does not count towards the limits. Pure.
  * @param all Newest first.
  */
 export function expiredRuns(all: readonly ListedBackup[], policy: RetentionPolicy): readonly ListedBackup[] {
   const { cluster, wallMs } = policy
-  // A run from a clock that was far ahead must not pass for the newest.
+  // A backup dated in the future by a wrong clock must not count as the newest.
   const own = all.filter((run) => run.cluster === cluster && run.startedAt.getTime() <= wallMs && !run.isPinned)
   const having = (...states: readonly ListedBackup['state'][]) => own.filter(({ state }) => states.includes(state))
   const [newest] = having('complete')
   const sinceComplete = having('incomplete').filter(({ name }) => name > (newest?.name ?? ''))
-  // The target's clock may lag, so its newest object tells the time. A full target gets no new objects, so the lag is bounded.
+  // The target's clock may lag, so the time is taken from its newest object. A full target gets no new objects, so the assumed
+  // lag is capped at one day.
   const nowMs = Math.min(
     wallMs,
     all.reduce((last, run) => Math.max(last, writtenAtMs(run)), wallMs - dayMs),
   )
   const retained = new Set([
     ...retainedRuns(having('complete'), policy),
-    // A damaged run takes no other run's place. Most of its volumes may still be good.
+    // A damaged backup displaces no complete one. It is kept too, because most of its volumes may still be good.
     ...retainedRuns(having('complete', 'damaged'), policy),
-    // These alone hold the recent data. One night's repeats, which may lack a further volume, must not push them all out.
+    // Only these incomplete backups hold the recent data. One night's retries, which may lack a further volume, must not displace
+    // them all.
     ...retainedRuns(sinceComplete, policy),
     ...having('unfinished').filter((run) => nowMs - writtenAtMs(run) < abandonedMs),
   ])
   return own.filter((run) => !retained.has(run) && !policy.needed?.includes(run.name))
 }
 
-/** The manifest goes first, so that a run that is half removed never looks complete. */
+/** Deletes the manifest first, so that a partly deleted backup never looks complete. */
 export async function removeRun(target: ObjectStore, run: string, signal: AbortSignal): Promise<void> {
   const objects = [...(await objectsIn(target, run, signal))]
   const isManifest = ([name]: (typeof objects)[number]): number => Number(name.startsWith('manifest'))

@@ -31,7 +31,10 @@ export function textIn(xml: Buffer | string, name: string): string {
   )
 }
 
-/** Undefined unless the body is a whole page. S3 may send broken XML with status 200, and a short list would hide runs. */
+/**
+ * Parses one page of a listing, or returns undefined if it is malformed. S3 may send broken XML with status 200, and a truncated
+ * list would hide backups.
+ */
 export function pageIn(body: Buffer): { readonly objects: readonly StoredObject[]; readonly next?: string } | undefined {
   const xml = body.toString()
   const objects = xml
@@ -49,7 +52,7 @@ export function pageIn(body: Buffer): { readonly objects: readonly StoredObject[
   return next === '' ? undefined : { objects, next }
 }
 
-/** True if the same request may succeed later. A new bucket answers 307 until its name has spread. */
+/** True if the same request may succeed later. A new bucket responds with 307 until its name has propagated. */
 export function isPassing(status: number, code: string): boolean {
   if (fullCodes.test(code)) return false
   // Proxies have statuses of their own, such as Cloudflare's 520 to 530.

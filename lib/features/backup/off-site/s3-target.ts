@@ -1,4 +1,7 @@
-/** A bucket as a target. aws4fetch signs, and Node's own client sends, because `fetch` copies bodies and has no timeout for stalls. */
+/**
+ * Stores off-site backups in an S3-compatible bucket. Requests are signed with aws4fetch and sent with Node's HTTP client,
+ * because `fetch` copies bodies and has no timeout for stalled connections.
+ */
 import { createHash, getFips } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { setImmediate } from 'node:timers/promises'
@@ -33,7 +36,7 @@ interface Request {
 
 /** The pauses between the attempts add up to about 40 s, which outlasts a server's restart. A stall is a time without any byte. */
 const usualLimits = { attempts: 10, firstMs: 200, maxMs: 15_000, stallMs: 30_000 }
-/** An endpoint that has never responded is probably mistyped. */
+/** The attempts allowed for an endpoint that has never responded, which is probably mistyped. */
 const firstAttempts = 3
 /** The regional endpoints of Alibaba OSS and Tencent COS reject a bucket in the path. */
 const virtualHostsOnly = /^https?:\/\/(?:(?:s3\.)?oss-[-\w]+\.aliyuncs|cos\.[-\w]+\.myqcloud)\.com\/*$/
@@ -43,7 +46,7 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
   // Viewers and webhooks see the errors of a schedule, and must not learn where the backups are.
   const location = [url, bucket, prefix.slice(0, -1), encodeURI(prefix.slice(0, -1)), endpoint && new URL(endpoint).hostname]
   const secrets = [accessKeyId, secretAccessKey, sessionToken, ...location]
-  /** What the server's responses have taught. */
+  /** Updated from the server's responses. */
   const known = { region: bucketLocation.region ?? 'us-east-1', skewMs: 0, hasResponded: false }
 
   async function send({ method, path, parts = [], digest, into, signal }: Request): Promise<S3Response> {
@@ -66,7 +69,10 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
     }).finally(() => sent.destroy())
   }
 
-  /** True if the rejection says how to fix the request. Requests that were sent together all learn the same. */
+  /**
+   * Corrects the region or the clock skew from an error response. Returns true if the request should be sent again. Concurrent
+   * requests all receive the same correction.
+   */
   function learnFrom({ headers, body }: S3Response, code: string, attempt: number): boolean {
     const region = String(headers['x-amz-bucket-region'] ?? textIn(body, 'Region'))
     const serverMs = Date.parse(textIn(body, 'ServerTime') || (headers.date ?? ''))
@@ -160,7 +166,7 @@ export function bucketUrl(bucket: string, region: string, endpoint: string | und
   return /^[-a-z0-9]+$/.test(bucket) ? `https://${bucket}.${host}` : `https://${host}/${bucket}`
 }
 
-/** As the signature escapes it. */
+/** Percent-encodes text in the same way as AWS Signature Version 4. */
 function escaped(text: string): string {
   return encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`)
 }

@@ -1,4 +1,4 @@
-/** What a run needs of its storage. */
+/** The storage interface for off-site backups, and its errors. A target is the S3 bucket or directory that holds the backups. */
 import { SkeinError } from '../../../base/errors.js'
 
 export interface StoredObject {
@@ -10,7 +10,7 @@ export interface StoredObject {
 
 /** Keys are relative to the URL. Each method throws ERR_SKEIN_STORAGE or ERR_SKEIN_ABORTED. */
 export interface ObjectStore {
-  /** Without credentials. Errors name the target only by this text, so that it can be taken out for other readers. */
+  /** Contains no credentials. Errors name the target only by this text, so that it can be redacted for users who may not see it. */
   readonly url: string
   /** An object appears whole or not at all. */
   put(key: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<void>
@@ -22,7 +22,7 @@ export interface ObjectStore {
   delete(key: string, signal?: AbortSignal): Promise<void>
 }
 
-/** No run has a larger object. A reader stops here, so that a foreign object cannot fill its memory. */
+/** No backup has a larger object. Reads stop at this size, so that an object from another source cannot exhaust the memory. */
 export const objectBytesMax = 64 * 1024 * 1024
 
 export const targetFullMessage = 'the target is full; free some space there, or keep fewer backups'

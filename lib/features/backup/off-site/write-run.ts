@@ -1,4 +1,9 @@
-/** Writes one run. A client does this for `backups.run`, and the leader for its schedule. */
+/**
+ * Writes one off-site backup (a "run") to a bucket or directory: first the header, then the cluster state, volumes and project
+ * files, and finally the manifest. Runs in the client for `backups.run`, and on the leader for scheduled backups.
+ *
+ * A binding is the cluster's record of one volume's data. A group is a set of volumes that the leader sends together.
+ */
 
 import { randomBytes } from 'node:crypto'
 import { anySignal } from '../../../base/async/any-signal.js'
@@ -49,12 +54,16 @@ export interface BackupRunDeps {
   begin?(run: string): Promise<void>
 }
 
-/** The pauses before a stream is read again. Together they outlast an election, and the return of the nodes to the new leader. */
+/**
+ * The delays between attempts to read a stream. Together they outlast an election and the nodes' reconnection to the new leader.
+ */
 const retriesMs = [500, 2_000, 5_000, 10_000, 20_000]
-/** A failed run deletes its objects for this long. The schedule clears what is left. */
+/** How long a failed backup may spend deleting its objects. The schedule's retention deletes the rest. */
 const cleanUpMs = 30_000
 
-/** Resolves once the manifest is written, also if a volume is missing. After any other failure the run's objects are deleted. */
+/**
+ * Resolves once the manifest is written, even if a volume is missing. After any other failure, the backup's objects are deleted.
+ */
 export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest: BackupManifest; readonly sizeBytes: number }> {
   const { clock, key } = deps
   const target = outlastingOutages(deps.target, clock, deps.onRetry)
@@ -78,7 +87,8 @@ export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest
   const stopHeartbeat = clock.every(heartbeatMs, () => void putHead(deps.target).catch(() => undefined)) // the uploads report a fault
   try {
     await requireListed(target, keyOf(run, headName), signal)
-    // A job that ends between the state and its volume then runs again. In the other order, its work would be lost.
+    // The state is saved before the volumes. A job that finishes in between then runs again after a restore. In the opposite
+    // order, its work would be lost.
     const state = await repeated(deps, writer, () => saveState(deps, writer))
     deps.emit?.({ type: 'saved', sizeBytes: state.sizeBytes })
     // The state arrives encrypted, so only the volumes can shrink.
@@ -157,7 +167,7 @@ async function saveState({ caller, key, signal }: BackupRunDeps, writer: ObjectW
 }
 
 async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: RunPlan) {
-  // The state was read between the two plans, so together they name its bindings.
+  // The state was read between the two plans, so together they cover the volumes that it refers to.
   const second = await repeated(outer, writer, () => planOf(outer))
   const { skipped } = second
   const [saved, missing] = [new Map<string, ManifestVolume>(), new Map<string, BackupManifest['missing'][number]>()]
@@ -213,9 +223,9 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
   }
 }
 
-/** What the last attempt at a group has found, also if it has failed. */
+/** What the last attempt to save a group received, even if it failed. */
 interface Found {
-  /** The group's bindings, which all share a failure. */
+  /** The group's volumes. If the attempt fails, all of them count as missing. */
   members: readonly RunBinding[]
   misplaced: Omit<ManifestVolume, 'group'>[]
 }
@@ -284,7 +294,10 @@ async function saveGroup(
   throw cutOff()
 }
 
-/** Deletes the objects of streams that were given up, and writes the manifest if all others are whole. Resolves with the run's size. */
+/**
+ * Checks the uploaded objects, deletes those of abandoned streams, and writes the manifest. Resolves with the backup's size in
+ * bytes.
+ */
 async function finish({ target, key, signal, pin }: BackupRunDeps, head: string, manifest: BackupManifest): Promise<number> {
   const { run, missing } = manifest
   const needed = new Map([[headName, toBytes(head).length], ...streamsOf(manifest).flatMap(objectSizesOf)])

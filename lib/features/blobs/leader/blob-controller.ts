@@ -1,3 +1,8 @@
+/**
+ * The leader's reconciliation loop for blobs (image layers and uploaded files). A holder is a node that stores a replica, and a
+ * taker is a node that could store another. A sweep compares a node's files with the cluster state, corrects the state, and
+ * deletes unneeded files.
+ */
 import { whenAborted } from '../../../base/async/abort.js'
 import { deferred } from '../../../base/async/deferred.js'
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
@@ -13,7 +18,7 @@ import { type BlobDeps, ofNode } from './deps.js'
 import { type BlobPlan, blobStoresOf, compareStore, holdOp, liveHolders, planBlobs } from './placement.js'
 import { BlobUploads } from './uploads.js'
 
-/** The pause after a change of services or nodes, which gathers changes. A new blob is copied at once. */
+/** Changes to services and nodes are batched for this long. A new blob is replicated at once. */
 const gatherMs = 500
 /** The pause before a node that failed is asked again. A full disk stays full for longer. */
 const retryMs = { other: 2_000, disk: 60_000 }
@@ -33,15 +38,19 @@ export class BlobController {
   readonly #verifying = new Set<string>()
   /** By file and node, why the last copy failed. */
   readonly #failures = new Map<string, Map<string, { readonly error: unknown; readonly untilMs: number }>>()
-  /** The nodes that have listed their blob stores, each with the start of the peer that did so. */
+  /**
+   * The nodes that have been swept. The value identifies the node's state, process and sweep interval, so a change in any of them
+   * causes a new sweep.
+   */
   readonly #swept = new Map<string, string>()
   readonly #sweeping = new Set<string>()
   readonly #limit = limitConcurrency(sweepsAtOnceMax)
   #changed = deferred()
   /** False until the first blob appears. Until then no node is asked anything. */
   #isActive: boolean
-  /** The records of the last round, and the files of those that have gone since a restore. */
+  /** The blob records as of the last round. */
   #blobs: readonly StoredBlob[] = []
+  /** The files whose records this leader has seen removed. Only tracked while some blobs are marked as restored. */
   readonly #collected = new Set<string>()
 
   constructor(deps: BlobDeps) {
@@ -77,7 +86,10 @@ export class BlobController {
     return this.#failures.get(file)?.get(node)?.error
   }
 
-  /** A user who repeats a deploy may have made room. */
+  /**
+   * Forgets a blob's failed copy attempts, so that they are retried at once. A user who repeats a deploy may have freed disk
+   * space.
+   */
   forgive({ file = '' }: StoredBlob): void {
     if (this.#failures.delete(file)) this.loop.wake()
   }
@@ -110,7 +122,10 @@ export class BlobController {
     this.#changed = deferred()
   }
 
-  /** Records were collected, gave way to others, or went with their namespace. */
+  /**
+   * Notes the blob records that have disappeared since the last round: garbage-collected, evicted by others, or deleted with
+   * their namespace.
+   */
   #recordGone(): void {
     const view = this.#deps.store.view()
     const gone = this.#blobs.filter(({ id, digest, namespace }) => view.blob(digest, namespace)?.id !== id)
@@ -120,7 +135,7 @@ export class BlobController {
     else for (const { id, file } of gone) this.#collected.add(file ?? `${id}.part`)
   }
 
-  /** Runs a job beside the rounds. The round that follows finds what the job has left undone. */
+  /** Runs work in the background, then triggers a round, which finds whatever is left to do. */
   #run(work: () => Promise<void>, key: unknown = work): void {
     this.loop.spawn(key, () => work().then(() => this.loop.wake()))
   }

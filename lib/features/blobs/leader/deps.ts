@@ -1,4 +1,7 @@
-/** What the leader's work on blobs needs, and the look-ups that its parts share. */
+/**
+ * The dependencies and helpers shared by the leader's code for blobs (image layers and uploaded files). A holder is a node that
+ * stores a replica of a blob.
+ */
 import { SkeinError } from '../../../base/errors.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { type StoredBlob, shortDigest } from '../../../model/data/blob.js'
@@ -18,8 +21,9 @@ export interface BlobDeps extends Pick<ControlDeps, 'clock' | 'logger' | 'node' 
 }
 
 /**
- * The reader's own copy comes first. Other readers are spread over the holders.
- * @throws {SkeinError} ERR_SKEIN_PRECONDITION if no node that is up has a copy
+ * The key and the holders that the node `reader` needs to fetch a blob. Its own replica comes first. Otherwise the order depends
+ * on its id, which spreads the load.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if no node that is up has a replica
  */
 export function blobLocationFor(
   view: StoreView,
@@ -45,7 +49,7 @@ export function blobLocationFor(
   return { digest, sizeBytes, key: openSecret(blob), file, holders, ...(image && { image }) }
 }
 
-/** For `catch`: names the node in the error of its blob store. */
+/** Returns a `catch` handler that prefixes the error with the node's name. */
 export function ofNode(view: StoreView, node: string): (cause: unknown) => never {
   const name = view.node(node)?.name ?? node
   return (cause) => {

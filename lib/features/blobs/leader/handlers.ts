@@ -1,4 +1,8 @@
-/** The RPC methods for blobs. A key leaves the managers only for a node that has a task with that blob. */
+/**
+ * The leader's RPC handlers for blobs (image layers and uploaded files). A client reserves blobs, writes the missing ones, and
+ * awaits their replication; nodes then locate them. A blob's key leaves the managers only for a node that has a task with that
+ * blob.
+ */
 
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
@@ -51,7 +55,7 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: CommandWriter): 
         return { op: 'blob.reserve', ...inNamespace(namespace), digest, sizeBytes, id, sealed, ...(uploadAt && { uploadAt }) }
       }
       for (const { sizeBytes } of missing) rejectSize(sizeBytes)
-      // Below the level, the rejection by `submit` is the one to give.
+      // If the cluster's feature level is too low, skip the search for a node, so that the caller gets the error from `submit`.
       const isTooEarly = missing[0] && levelRejection(store.view().cluster, store.view().nodes(), [opOf(missing[0], undefined)])
       const receivers = isTooEarly
         ? new Map(missing.map(({ digest }) => [digest, deps.node]))
@@ -60,7 +64,7 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: CommandWriter): 
         !receivers.has(digest) &&
         (found(digest)?.reservedUntilMs ?? 0) > store.time.now() + 0.9 * blobReservedMs &&
         missing.length === 0
-      // Known blobs come first. Otherwise they could give way to the new blobs of their own image.
+      // Existing blobs are reserved first. Otherwise the new blobs of the same image could evict them.
       const inOrder = blobs.toSorted((a, b) => Number(!found(a.digest)) - Number(!found(b.digest)))
       const ops = inOrder.filter((each) => !isFresh(each)).map((each) => opOf(each, receivers.get(each.digest)))
       if (ops.length > 0) await submit(ops, missing.length > 0 ? context : withoutDeployFence(context))
@@ -96,7 +100,10 @@ function rejectSize(size: number): void {
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'blob', size, limit: blobBytesMax })
 }
 
-/** By digest, the node to receive it. An upload stays where it has begun. The leader comes next, because that saves a hop. */
+/**
+ * Chooses a node with enough space for the uploads, and returns it for each digest. It prefers the node on which an upload has
+ * begun, then the leader, which saves a hop.
+ */
 async function receiversOf(
   deps: BlobHandlerDeps,
   missing: MethodParams<'blobs.reserve'>['blobs'],

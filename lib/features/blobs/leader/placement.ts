@@ -1,4 +1,8 @@
-/** Decides which nodes hold which blobs, and what is collected. Pure. */
+/**
+ * Decides, for the leader, which nodes store each blob (an image layer or uploaded files), and which blobs are garbage-collected.
+ * A holder is a node with a replica, and a taker is a node that could store another. A reservation keeps an unused blob for a
+ * limited time. Pure.
+ */
 
 import { blobsLevel, type StoredBlob } from '../../../model/data/blob.js'
 import { nodeLevelOf } from '../../../model/level.js'
@@ -22,9 +26,9 @@ const reportedMax = 5
 
 export interface BlobPlan {
   readonly ops: readonly Op[]
-  /** The blobs that lack a copy, each with the nodes that could take it, the best first. */
+  /** The blobs that need another replica, each with the nodes that could store it, best first. */
   readonly wanting: readonly { readonly blob: StoredBlob; readonly takers: readonly Node[] }[]
-  /** When a reservation ends that alone keeps a blob. */
+  /** The earliest expiry among the reservations of blobs that are otherwise unneeded. */
   readonly dueAtMs: number
 }
 
@@ -42,7 +46,10 @@ export function planBlobs(view: StoreView, nowMs: number): BlobPlan {
   return { ops, wanting, dueAtMs: reserved.reduce((soonest, blob) => Math.min(soonest, blob.reservedUntilMs), Infinity) }
 }
 
-/** Below level 6, `blobs.collect` spares no namespace. */
+/**
+ * After a restore, garbage collection may be paused for some namespaces. Below feature level 6, `blobs.collect` cannot exempt
+ * them, so it must not run.
+ */
 function mayCollect(view: StoreView, retained: ReadonlySet<StoredBlob>): boolean {
   const paused = pausedSinceRestore(view)
   return (
@@ -64,7 +71,10 @@ export function reportBlobs(view: StoreView): BlobReport {
   }
 }
 
-/** The nodes that may hold blobs, now or once they have registered: those with directories first, then the least burdened. */
+/**
+ * The nodes that may hold blobs, now or once they have registered. Those with a data directory come first, then those that are
+ * not drained, then those that store the fewest bytes.
+ */
 export function blobStoresOf(view: StoreView): readonly Node[] {
   const storedBytes = new Map<string, number>()
   for (const { holders, sizeBytes } of view.blobs())
@@ -75,7 +85,7 @@ export function blobStoresOf(view: StoreView): readonly Node[] {
     .sort((a, b) => rank(a) - rank(b) || (storedBytes.get(a.id) ?? 0) - (storedBytes.get(b.id) ?? 0))
 }
 
-/** A node that is silent for a moment still counts. */
+/** The holders that are not down. A briefly unresponsive node still counts. */
 export function liveHolders(view: StoreView, { holders }: StoredBlob): readonly Node[] {
   return holders.flatMap((id) => view.node(id) ?? []).filter(({ state }) => state !== 'down')
 }
@@ -87,7 +97,7 @@ export function takersOf(view: StoreView, blob: StoredBlob, blobStores: readonly
   return blobStores.filter((node) => !blob.holders.includes(node.id) && (isDurable(node) || live.length < copiesWanted))
 }
 
-/** A holder that is down stays on record while its copy could be missed. */
+/** The holders to remove from the record. One that is down stays until two ready, durable nodes have replicas. */
 function surplusHolders(view: StoreView, blob: StoredBlob): readonly string[] {
   const best = safeHolders(view, blob).slice(-copiesWanted)
   return blob.holders.filter((id) => (best.length === copiesWanted ? !best.includes(id) : view.node(id) === undefined))
@@ -98,10 +108,11 @@ function safeHolders(view: StoreView, blob: StoredBlob): readonly string[] {
 }
 
 /**
- * Compares what a node has listed with the tables.
- * @param before The files that the node held according to the tables before it was asked. Later ones cannot be in its list.
- * @param busy The files that are being finished or copied, and that the tables will name shortly.
- * @param collected Files whose records this leader saw go. While a restore lacks blobs, other unknown files stay.
+ * Compares the files that a node has listed with the cluster state. Returns corrections to the state, and the files to delete.
+ * @param before The files that the node held according to the state before it was asked. Later ones cannot be in its list.
+ * @param busy The files that are being finished or copied, and that the state will name shortly.
+ * @param collected Files whose records this leader saw removed. While blobs are missing after a restore, other unknown files are
+ * kept.
  */
 export function compareStore(
   view: StoreView,

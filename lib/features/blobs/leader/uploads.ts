@@ -1,3 +1,7 @@
+/**
+ * Receives resumable uploads of blobs (image layers and uploaded files) on the leader. Blobs are encrypted ("sealed") in pieces
+ * of a fixed size.
+ */
 import { createHash, type Hash } from 'node:crypto'
 import { isOneOf, SkeinError } from '../../../base/errors.js'
 import type { StoredBlob } from '../../../model/data/blob.js'
@@ -34,7 +38,7 @@ export class BlobUploads {
     this.#signal = signal
   }
 
-  /** Implements `blobs.write`. */
+  /** Implements `blobs.write`. Resolves with the offset to send next, or with null once the blob is stored. */
   write(namespace: string, digest: string, offset: number, data: Uint8Array): Promise<number | null> {
     const key = blobKey(namespace, digest)
     const write = () => this.#write(namespace, digest, offset, data)
@@ -66,7 +70,7 @@ export class BlobUploads {
     return progress.pieces * pieceBytes
   }
 
-  /** Reads what the node has of the upload, which may have begun under another leader. */
+  /** Rebuilds the progress by reading back what the node has stored. The upload may have begun under another leader. */
   async #catchUp(blob: StoredBlob): Promise<Progress> {
     const { store, bulk, openSecret } = this.#deps
     const node = store.view().node(blob.uploadAt ?? '')

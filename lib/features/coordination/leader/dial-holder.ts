@@ -1,4 +1,7 @@
-/** Asks the network what has become of a lease's holder. */
+/**
+ * Lets the leader distinguish a crashed lease holder from one whose event loop is blocked, by trying to connect ("dial") to its
+ * node. That decides whether the queue jobs of an expired lease stay reserved for the holder for a while.
+ */
 
 import { deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
@@ -23,12 +26,12 @@ export async function dialBriefly({ clock, dial }: Omit<DialDeps, 'membership'>,
   return await Promise.race([dial(address), late.promise]).finally(cancel)
 }
 
-/** The node's port may accept connections, but not for the process that held the lease. */
+/** True if the node has restarted since the lease was opened. Its port may then accept connections although the holder is gone. */
 export function hasRestarted({ membership }: DialDeps, { node, epoch }: Pick<LeaseRecord, 'node' | 'epoch'>): boolean {
   return (membership?.presentStart?.(node) ?? epoch) > epoch
 }
 
-/** The `reserveMs` with which an expired lease ends. Undefined if its jobs move as after a crash. */
+/** How long the jobs of an expired lease stay reserved for its holder. Undefined if they are reassigned as after a crash. */
 export async function reserveMsOf(deps: DialDeps, view: StoreView, id: string): Promise<number | undefined> {
   const lease = view.leases.lease(id)
   if (!lease?.mayBlock || view.queues.countHeldBy(id) === 0 || hasRestarted(deps, lease)) return undefined

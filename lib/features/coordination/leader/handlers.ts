@@ -1,4 +1,8 @@
-/** The RPC methods of leases, claims and runs. */
+/**
+ * The leader's RPC handlers for locks and duties (singletons, cron jobs and leader callbacks). A process opens and renews a
+ * lease, and under it queues claims for locks and duties. A ticket is the id of a claim, and a run is one call of a duty's
+ * function.
+ */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
@@ -23,7 +27,7 @@ export interface LeaseDeps extends Pick<LeaseControllerDeps, 'store' | 'clock' |
 
 /** A default lease lasts at least this many election timeouts, so that it survives the loss of a leader. */
 const defaultElections = 5
-/** Work that ran this long before it failed starts again after the shortest delay. */
+/** A failed run that lasted this long resets the count of consecutive failures, and with it the restart backoff. */
 const steadyMs = 60_000
 
 export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<CommandWriter, 'submit'>): Handlers<keyof typeof leaseMethods> {
@@ -125,7 +129,10 @@ async function acceptingAddress(deps: LeaseDeps, node: string): Promise<string> 
   return address !== '' && (await dialBriefly(deps, address)) === 'accepting' ? address : ''
 }
 
-/** The holder is added here, because the outcome that `apply` stores must be the same in every release. */
+/**
+ * Adds the holder's name to the error for a held lock. This is not done when the log entry is applied, because the outcome stored
+ * there must be the same in every release.
+ */
 function withHolder(view: StoreView, queue: string, error: unknown): unknown {
   const [claim] = view.leases.queue(queue)
   if (claim === undefined || !isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || error.detail.what !== 'held') return error

@@ -1,6 +1,8 @@
 /**
- * The leader's side of leases: takes renewals, ends the leases of silent or dead processes, and sends grants to their holders.
- * Renewals stay in memory. A new leader therefore gives every lease its full time again.
+ * The leader's side of leases, under which processes hold locks and duties (singletons, cron jobs, leader callbacks). It accepts
+ * renewals, and ends a lease when it expires, or sooner if the holder's port refuses connections. It also streams grants, which
+ * tell a process that one of its claims (requests for a lock or duty) has succeeded.
+ * Renewals are kept only in memory, so a new leader gives every lease its full time again.
  */
 
 import { anySignal } from '../../../base/async/any-signal.js'
@@ -26,9 +28,15 @@ export interface LeaseControllerDeps extends DialDeps {
   confirm(): Promise<void>
 }
 
-/** Long enough for a dying process to close its port, and too short for its replacement to open the port again. */
+/**
+ * The delay before probing a suspected holder's port. It is long enough for a dying process to close the port, and too short for
+ * its replacement to reopen it.
+ */
 const dialAfterMs = 30
-/** Processes that start together offer their duties within this time, so each duty moves once. */
+/**
+ * The delay before duties are rebalanced. Processes that start together register their duties within this time, so each duty
+ * moves only once.
+ */
 const spreadAfterMs = 200
 const endAgainMs = 200
 
@@ -44,7 +52,7 @@ interface Tracked {
   feed: Feed | undefined
 }
 
-/** An open stream. Each renewal flushes the unsent tickets. */
+/** An open stream of grants to one holder. `unsent` holds the keys of the claims to report, and each renewal flushes it. */
 interface Feed {
   readonly unsent: Set<string>
   sent: number
@@ -55,9 +63,9 @@ export class LeaseController implements Controller {
   readonly name = 'leases'
   readonly #deps: LeaseControllerDeps
   readonly #tracked = new Map<string, Tracked>()
-  /** By `ticketKey`, as in a feed. */
+  /** The claims whose holders have been asked to hand their duty over, by `ticketKey`. */
   readonly #yielding = new Set<string>()
-  /** The namespaces whose duties are to be spread next. */
+  /** The namespaces whose duties are due to be rebalanced. */
   readonly #unspread = new Set<string>()
   readonly #stopping = new AbortController()
   readonly #dials: ExitProbes
@@ -87,11 +95,15 @@ export class LeaseController implements Controller {
     for (const id of this.#tracked.keys()) this.#forget(id)
   }
 
-  /** Resolves to `sent` of the method `leases.renew`. @throws {SkeinError} ERR_SKEIN_SESSION_INVALID, ERR_SKEIN_NOT_LEADER */
+  /**
+   * Resolves with the number of grants sent on the lease's stream, or with null if no stream is open.
+   * @throws {SkeinError} ERR_SKEIN_SESSION_INVALID, ERR_SKEIN_NOT_LEADER
+   */
   async renew(id: string, namespace: string): Promise<number | null> {
     const early = this.#renewable(id, namespace)
     if (early !== undefined) this.#extend(early)
-    // A deposed leader must not renew: its successor is already counting. The tables may also be behind until now.
+    // A deposed leader must not renew, because its successor is already counting down the lease. The local state may also be
+    // stale until leadership is confirmed.
     await this.#deps.confirm()
     if (this.#stopping.signal.aborted) throw notLeader()
     const tracked = this.#renewable(id, namespace)
@@ -205,7 +217,10 @@ export class LeaseController implements Controller {
     this.#dials.confirm(tracked.lease.id, dialAfterMs)
   }
 
-  /** A refusal at an address that the node has left proves nothing. */
+  /**
+   * The address to probe. Undefined if the node has changed its address, because a refused connection at the old one proves
+   * nothing.
+   */
   #addressOf(id: string): string | undefined {
     const lease = this.#leases.lease(id)
     const node = lease && this.#deps.store.view().node(lease.node)
@@ -254,7 +269,7 @@ export class LeaseController implements Controller {
   }
 }
 
-/** Null if the claim waits or is gone. */
+/** The grant to send for a claim. Null if the claim is still waiting or no longer exists. */
 export function grantOf(leases: LeaseView, key: string): ClaimGrant | null {
   const claim = leases.claim(key)
   if (claim?.fence === undefined) return null

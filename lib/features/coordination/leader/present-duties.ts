@@ -1,4 +1,8 @@
-/** Turns claims and duty records into the list that users see. Pure. */
+/**
+ * Builds the list that `duties.list` and `locks.list` return: each lock, singleton, cron job and leader callback, with its
+ * holder, waiting processes and recent runs. A claim is one process's place in the queue; it has a fencing token (`fence`) once
+ * it is granted. Pure.
+ */
 
 import {
   type DutyRecord,

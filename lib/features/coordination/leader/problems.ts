@@ -1,4 +1,7 @@
-/** Finds the singletons, schedules and leader work of apps that throw, and scheduled runs that were cut short. Pure. */
+/**
+ * Reports problems (the alerts in `skein status`) for an app's duties: singletons, cron jobs and leader callbacks that throw, and
+ * cron runs that were interrupted or hang. Pure.
+ */
 
 import type { FoundProblem, ProblemContext } from '../../../control/manager/problem-context.js'
 import {
@@ -13,11 +16,16 @@ import { type DutyRecord, nameKey } from '../../../model/apps/lease.js'
 import { formatRoundedDuration } from '../../../model/nodes/host-measures.js'
 import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 
-/** Work that failed again and again may have recovered once it has run this much longer than twice its last attempt. */
+/**
+ * Work that failed repeatedly is no longer reported once it has run for twice as long as its last failed attempt, plus this time.
+ */
 const recoveredMs = 5_000
-/** A process gives up its claim for a moment between two attempts. After this time, a duty without claims is history. */
+/**
+ * A process briefly releases a duty between two attempts. A duty that no process has claimed is therefore still reported for this
+ * long after its last failure.
+ */
 const unclaimedMs = 35_000
-/** A run that overlaps the next time by less is only slow. */
+/** The grace period for a run that overlaps its next scheduled time. Within it, the run counts as merely slow. */
 const overrunMs = 60_000
 
 const kindLabels = { singleton: 'Singleton', schedule: 'Schedule', leader: 'Leader work', lock: 'Lock' } as const
@@ -88,6 +96,7 @@ function ofHungRun({ view, wallMs }: ProblemContext, duty: DutyRecord): FoundPro
   }
 }
 
+/** Decides how a problem that is no longer detected has ended. */
 function endOfDuty({ view, wallMs }: ProblemContext, subject: string): ProblemOutcome {
   const [namespace, name] = headOf(subject)
   const key = nameKey({ ...inNamespace(namespace), name })

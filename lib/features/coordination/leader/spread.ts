@@ -3,8 +3,9 @@ import { type LeaseClaim, nameKey, ticketKey } from '../../../model/apps/lease.j
 import type { LeaseView } from '../../../protocol/store/resources/lease/tables.js'
 
 /**
- * Returns the `ticketKey` of each holder of a namespace that should yield. Moving interrupts work, so a difference of one is left alone.
- * @param yielding Keys that were chosen earlier. They count as moved.
+ * Returns the key (`ticketKey`) of each claim in the namespace whose holder should hand over its work. Moving interrupts the
+ * work, so a load difference of one is tolerated.
+ * @param yielding Keys that were chosen earlier. They count as already moved.
  */
 export function planYields(leases: LeaseView, namespace: string, yielding: ReadonlySet<string>): readonly string[] {
   const planned = new Map<string, number>()

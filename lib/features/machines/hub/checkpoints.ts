@@ -1,4 +1,8 @@
-/** Writes the checkpoints of an app's machines through the log. Proposals drive it, so an idle leader does nothing. */
+/**
+ * Writes checkpoints of an app's state machines to the Raft log, in pieces. A checkpoint is a snapshot of a manager's replica
+ * (its "copy"), and replaces the tail: the commands stored since the previous one. Proposals trigger it, so an idle leader does
+ * nothing.
+ */
 import { nanoid } from 'nanoid'
 import type { Clock } from '../../../base/clock.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
@@ -29,7 +33,7 @@ interface Failure {
 const catchUpMs = 60_000
 /** More pieces in flight would delay the cluster's other writes. With fewer, large commands would fill the tail meanwhile. */
 const piecesAtOnce = 4
-/** After the app's snapshot failed, wait this long, or this many times as long as the attempt held up commands. */
+/** The backoff after the app's snapshot has failed: at least this many milliseconds, or this multiple of the attempt's duration. */
 const [againMsMin, againFactor] = [1_000, 10]
 
 export class Checkpoints {

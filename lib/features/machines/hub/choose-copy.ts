@@ -1,4 +1,8 @@
-/** Chooses the copy that serves a machine. One version of the app's code applies all commands of the tail. Pure. */
+/**
+ * Chooses, for the leader, which manager's replica ("copy") serves an app's state machine, and when to switch to another version
+ * of its code. The tail is the commands since the last checkpoint. One version must apply all of them, so a switch first needs a
+ * checkpoint. Pure.
+ */
 
 import type { MachineRecord } from '../../../model/apps/machine.js'
 import type { CopyReport } from '../index.js'
@@ -14,7 +18,10 @@ export type CopyChoice =
   | { readonly type: 'serve'; readonly node: string }
   /** Another version takes over. If there is a tail, `writer` first replaces it with a checkpoint. */
   | { readonly type: 'switch'; readonly version: number; readonly writer: string | undefined }
-  /** No copy can serve now. The copy on `node` waits or explains why. Undefined if no manager has the machine. */
+  /**
+   * No replica can serve now. The call goes to `node`, which waits or returns an error with the reason. `node` is undefined if no
+   * manager has the machine.
+   */
   | { readonly type: 'last resort'; readonly node: string | undefined }
 
 /** @param needed The version of the codec that encoded the command, or 0. Older code may be unable to decode it. */
@@ -37,7 +44,7 @@ export function chooseForQuery(copies: readonly CopyCandidate[]): CopyChoice {
 export function writerOf({ version: written = 0 }: Versions, copies: readonly CopyCandidate[]): string | undefined {
   const sound = copies.filter(({ state }) => state === 'working' || state === 'restoring')
   const same = sound.filter(({ version }) => version === written)
-  // The first version may replay commands without one, if no manager runs the code from before.
+  // Versioned code may replay the commands of unversioned code if no manager runs that code any more.
   const adopter = written === 0 ? sound[0] : undefined
   return (same.find(({ state }) => state === 'working') ?? same[0] ?? adopter)?.node
 }

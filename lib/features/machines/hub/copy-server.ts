@@ -1,4 +1,10 @@
-/** Serves the calls that the leader passes to this manager's copies: writes each command, and answers from the copy. */
+/**
+ * Serves the state machine calls that the leader routes to this manager's replicas ("copies"): checks each command, appends it to
+ * the log, and returns the replica's result. The tail is the commands stored since the last checkpoint.
+ *
+ * A replica that cannot serve returns null, so that the leader tries another. As the "last resort", it waits or throws the reason
+ * instead.
+ */
 
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { settlesWithin } from '../../../base/pause.js'
@@ -35,12 +41,12 @@ export interface MachineDeps extends CheckpointDeps {
 
 type Proposal = MachineCalls['propose'][0]
 
-/** An app may name its machine just after `createPeer`, when its peer already leads. Calls wait this long for that. */
+/** An app may register its machine just after `createPeer`, when its peer is already the leader. Calls wait this long for that. */
 const namingMs = 2_000
 /** The share of a deadline that the copy uses. The rest lets its explanation reach the caller in time. */
 const deadlineShare = 0.9
 
-/** At its quota, a machine writes a checkpoint once the tail has this part of the last one's size. */
+/** At its quota, a machine writes a checkpoint only once the tail exceeds this fraction of the last checkpoint's size. */
 const worthwhileTailPart = 1 / 8
 
 /** Ends an attempt on a copy that is restoring or has stopped. Callers never see this error. */
@@ -80,7 +86,10 @@ export class CopyServer {
     }
   }
 
-  /** Null if this copy cannot serve, or has ceased to before it had the result. The next copy finds the command by its id. */
+  /**
+   * Resolves with null if this replica cannot serve, or became unable to before it had the result. The next replica then finds
+   * the command by its request id.
+   */
   async propose(proposal: Proposal, head: CallHead): Promise<MachineCalls['propose'][1]> {
     const { name, isLastResort } = proposal
     const copy = this.#deps.machines.get(name)
@@ -271,7 +280,10 @@ function tooNew(name: string, version: number): SkeinError {
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'machine', reason: 'machine-unavailable' })
 }
 
-/** Throws why the copy cannot get past the tail. If it can, the caller tries again, and the leader then changes the version. */
+/**
+ * For a replica whose version is not the current one. Always throws: either the reason why it cannot catch up, or a retryable
+ * error, so that the leader switches the version on the caller's next attempt.
+ */
 async function awaitVersion(deps: MachineDeps, copy: MachineCopy, head: CallHead): Promise<never> {
   await checkSound(deps, copy, head, copy.lastIndex)
   throw new SkeinError('ERR_SKEIN_NOT_LEADER', `machine ${plainName(copy.name)}: it is changing its version; ask again`, {
@@ -285,7 +297,7 @@ async function checkSound(deps: MachineDeps, copy: MachineCopy, head: CallHead, 
     await copy.at(index, () => undefined, head)
   } catch (error) {
     if (!isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw onManager(deps, error)
-    // Callers would take a timeout for an unknown outcome.
+    // Not reported as a timeout, which callers would treat as an unknown outcome.
     throw onManager(
       deps,
       new SkeinError('ERR_SKEIN_PRECONDITION', error.message, { what: 'machine', reason: 'machine-unavailable' }),
@@ -335,7 +347,7 @@ async function copyOf(deps: MachineDeps, name: string, head: CallHead): Promise<
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'machine', reason: 'machine-unavailable' })
 }
 
-/** Adds to an error of the copy which peer it is about. */
+/** Prefixes a replica's error with this manager's role and name. */
 function onManager(deps: MachineDeps, error: unknown): SkeinError {
   if (!(error instanceof SkeinError)) throw error
   const message = `on ${titleOf(deps)}, ${deps.name()}: ${error.message}`

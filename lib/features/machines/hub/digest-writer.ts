@@ -1,4 +1,7 @@
-/** Writes the digests of the results that this manager's copies have acknowledged. The other copies compare their own. */
+/**
+ * After this manager's replica ("copy") of a state machine has served commands, writes a digest (a checksum) of their results to
+ * the log. The other replicas compare it with their own results to detect divergence.
+ */
 import type { Clock } from '../../../base/clock.js'
 import { digestLevel } from '../../../model/apps/machine.js'
 import { levelOf } from '../../../model/level.js'
@@ -13,7 +16,10 @@ export interface DigestDeps {
   submit(ops: readonly MachineOp[], options: { readonly by: string }): Promise<unknown>
 }
 
-/** One entry covers all commands of this time. The commands of the last such time before a crash are not compared on replay. */
+/**
+ * Commands within this interval share one digest. Those in the last interval before a crash have none, so they are not compared
+ * on replay.
+ */
 const afterMs = 250
 
 export class DigestWriter {

@@ -1,4 +1,7 @@
-/** Connects a manager's copies of the app's machines with the leader and with the other managers. */
+/**
+ * Carries the calls between managers for an app's replicated state machines. It runs on every manager, and joins the router, with
+ * which the leader picks a replica (a "copy"), to the server that runs calls on the local replicas.
+ */
 
 import { whenAborted } from '../../../base/async/abort.js'
 import { SkeinError } from '../../../base/errors.js'
@@ -55,12 +58,16 @@ export class MachineHub {
   async handleCall(value: unknown, signal: AbortSignal): Promise<unknown> {
     const request = readMachineRequest(value)
     const isForLeader = request.type === 'write' || request.type === 'refresh'
-    // The request rests on the leader's tables.
+    // The request is based on the leader's state, so catch up with that first.
     if (!isForLeader) await this.#deps.raft.read({ deadlineMs: request.deadlineMs, signal })
     return await this.#carryOut(request, { ...request, signal })
   }
 
-  /** See `MachineCalls.refresh`. @throws {SkeinError} ERR_SKEIN_PRECONDITION below level 5 */
+  /**
+   * Asks the leader for a checkpoint by the version of the code that applied the latest commands. `none`: no running manager has
+   * that version.
+   * @throws {SkeinError} ERR_SKEIN_PRECONDITION below feature level 5
+   */
   async refresh(name: string): Promise<'done' | 'none'> {
     const { store, clock } = this.#deps
     await levelReached(store, [{ op: 'machine.version', name, version: 1 }], clock, {})
@@ -68,8 +75,8 @@ export class MachineHub {
   }
 
   /**
-   * Prepares for a stop, after which other code may start here. Versioned copies take no more commands, and leave a checkpoint.
-   * Never rejects.
+   * Prepares for a shutdown, after which another version of the app may start here. Versioned replicas accept no more commands,
+   * and leave a checkpoint. Never rejects.
    */
   async close(quorumGone: AbortSignal): Promise<void> {
     const { store, machines, clock } = this.#deps
@@ -160,7 +167,7 @@ export class MachineHub {
     try {
       await raft.read({ deadlineMs })
     } catch (cause) {
-      // The error of a read would say that nothing was written.
+      // The read's own error would wrongly imply that nothing was written.
       throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', 'the write has not reached this manager yet', { requestId }, { cause })
     }
     return accepted

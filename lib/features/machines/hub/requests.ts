@@ -1,4 +1,7 @@
-/** What managers ask each other about a machine, with the method `machine.call`. */
+/**
+ * The requests that managers send each other about an app's state machine, through the RPC method `machine.call`. A "copy" is one
+ * manager's replica, and the tail is the commands stored since the last checkpoint.
+ */
 
 import { array, boolean, bytes, natural, number, object, optional, read, string, tagged } from '../../../base/wire/decode.js'
 import type { MachineResponse } from '../../../protocol/contract/apps/machines.js'
@@ -9,12 +12,13 @@ import { type MachineOp, machineOps } from '../../../protocol/store/resources/ma
 import type { AcceptedOutcome } from '../../../protocol/store/store.js'
 import type { CopyReport } from '../index.js'
 
-/** With `isLastResort`, a copy that cannot serve waits or explains itself. Otherwise the response is null. */
+/** With `isLastResort`, a replica that cannot serve waits, or fails with the reason. Otherwise it responds with null. */
 interface Serve {
   readonly name: string
   readonly isLastResort: boolean
 }
 
+/** Each entry is `[parameters, result]`. */
 export interface MachineCalls {
   /** From the leader. Null if the manager lacks the machine. */
   report: [{ readonly name: string }, CopyReport | null]

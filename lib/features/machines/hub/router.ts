@@ -1,4 +1,8 @@
-/** The leader's side of an app's machines: passes each call to a working copy, which is normally its own. */
+/**
+ * The leader's routing for an app's state machines: passes each call to a manager with a working replica (a "copy"), normally
+ * itself. It also switches a machine to another version of its code, once a checkpoint has replaced the tail (the commands since
+ * the last checkpoint).
+ */
 
 import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
@@ -33,16 +37,16 @@ export interface RouterDeps extends Pick<FeatureDeps, 'clock' | 'node' | 'random
 const reportMs = 1_000
 /** Enough for the largest state. */
 const checkpointMs = 60_000
-/** A copy can fail, or commands can slip in, between a choice and its use. */
+/** How often a replica is chosen for one call. Between a choice and its use, the replica can fail or more commands can arrive. */
 const choicesMax = 4
-/** The errors of a link, which say nothing about the call. */
+/** Connection errors, which do not reveal whether the call was executed. */
 const lost = ['ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_STOPPED', 'ERR_SKEIN_UNKNOWN_METHOD'] as const
 
 export class MachineRouter {
   readonly #deps: RouterDeps
   /** By machine: the other manager that served last. */
   readonly #servers = new Map<string, string>()
-  /** By machine, shared by concurrent calls, which therefore keep their order. */
+  /** The status polls in progress, by machine. Concurrent calls share one, and therefore keep their order. */
   readonly #polls = new Map<string, Promise<readonly CopyCandidate[]>>()
   readonly #switches = new Map<string, Promise<void>>()
   /** The request ids of the commands that other managers serve now, each with its number of attempts. */
@@ -85,7 +89,7 @@ export class MachineRouter {
     )
   }
 
-  /** Writes for the copy of another manager. */
+  /** Submits operations on behalf of another manager's replica. */
   async write({ ops }: MachineCalls['write'][0], { requestId, deadlineMs, by = 'leader' }: CallHead): Promise<AcceptedOutcome> {
     const append = ops.find((op) => op.op === 'machine.append')
     // A manager that wakes from a pause must not add a command whose proposer has been refused since.
@@ -95,7 +99,7 @@ export class MachineRouter {
     return await this.#deps.store.submit(ops, { requestId, fingerprints, deadlineMs, by })
   }
 
-  /** See `MachineCalls.refresh`. */
+  /** Has a checkpoint written by the version that applied the tail. `none`: no running manager has that version. */
   async refresh(name: string): Promise<'done' | 'none'> {
     const copies = await this.#poll(name)
     const record = this.#record(name)
@@ -184,7 +188,7 @@ export class MachineRouter {
     }
   }
 
-  /** Never rejects. */
+  /** Collects the status of each responsive manager's replica. Never rejects. */
   #poll(name: string): Promise<readonly CopyCandidate[]> {
     const { node: self, others, call } = this.#deps
     const reportOf = async (node: string): Promise<readonly CopyCandidate[]> => {

@@ -1,4 +1,8 @@
-/** Evaluates who can dial whom, for the stop of a peer. Pure. */
+/**
+ * The connectivity checks of `skein doctor`: would the managers keep a quorum, and the workers a manager, if the peer `next` were
+ * stopped? A dial is one node's attempt to connect to another. The state `watch` is a warning, and `stop` means that it is not
+ * safe to proceed. Pure.
+ */
 
 import { nodeLevelOf } from '../../../model/level.js'
 import {
@@ -29,7 +33,7 @@ import {
 /** Empty if a majority of the voters that stay are known to reach each other. */
 export function linkIssues({ status, nodes, next, dials }: DoctorContext): readonly CheckIssue[] {
   const unchecked = { code: 'links-unchecked' } as const
-  // An upgrade from an older release must be able to begin.
+  // If a retry cannot help, only warn, so that an upgrade from an older release can begin.
   if ('remedy' in dials) return [{ ...unknownIssue(unchecked, dials.remedy), state: dials.isLasting ? 'watch' : 'stop' }]
   const staying = dials.answering.filter((id) => id !== next)
   const pairs = evaluatePairs(staying, dials.dials)
@@ -69,7 +73,9 @@ export function undiallableNodes({ nodes, dials }: DoctorContext): readonly Node
   return among(nodes, ids).filter(({ state }) => state !== 'down')
 }
 
-/** A worker without a manager counts as down, and its tasks are replaced. */
+/**
+ * Finds the workers that reach only one manager, or none. A worker without a manager counts as down, and its tasks are replaced.
+ */
 function dependantIssues({ nodes, next }: DoctorContext, { dials }: DialReport): readonly CheckIssue[] {
   const managers = nodes.filter(({ role, state }) => role === 'manager' && state !== 'down')
   const ids = managers.map(({ id }) => id)

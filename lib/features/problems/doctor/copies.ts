@@ -1,4 +1,7 @@
-/** Names the stored images and files that lack copies, and the scheduled copies that failed. These are warnings, because the restart of a peer may be the fix. */
+/**
+ * The data safety checks of `skein doctor`: stored images and files that lack replicas, failed or overdue volume snapshots, and
+ * data without a backup. "Copy" means a replica or a snapshot. These are only warnings, because restarting a peer may be the fix.
+ */
 
 import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
@@ -14,7 +17,7 @@ const kinds = [
   ['single', 'single-replica', "a second replica should be created soon; if not, check the leader's log"],
 ] as const
 
-/** Each costs a line. */
+/** The most items that are reported individually. Each takes a line of output. */
 const failuresMax = 5
 
 export function findFailedCopies(cluster: Pick<VolumeTransfers, 'transfers'>, call: Call): Promise<readonly Finding[]> {
@@ -35,7 +38,10 @@ export function findFailedCopies(cluster: Pick<VolumeTransfers, 'transfers'>, ca
   })
 }
 
-/** Overdue copies, a backup schedule that has failed, is overdue or is paused, long pauses, and shortages of space. */
+/**
+ * Overdue snapshots, a backup schedule that has failed, is overdue or is paused, long pauses of services, and shortages of disk
+ * space.
+ */
 export function findMissedSchedules(cluster: Pick<Cluster, 'problems'>, call: Call): Promise<readonly Finding[]> {
   return checked(async () => {
     const { items } = await cluster.problems(call)

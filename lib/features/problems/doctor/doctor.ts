@@ -1,4 +1,8 @@
-/** The public `doctor`: gathers the state that its neighbours evaluate. */
+/**
+ * Implements `doctor` in the client: reports whether a peer can safely be stopped or, with `health`, whether the cluster is
+ * healthy now. It fetches the state, and the other files in this folder evaluate it. Any finding in the state `stop` makes the
+ * result unsafe.
+ */
 
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { byFilter, type ClientDeps, callsOver } from '../../../control/client/calls.js'
@@ -22,7 +26,7 @@ import { findPlatform } from './platform.js'
 import { findSafety } from './safety.js'
 import { findServices, type ServiceReads } from './services.js'
 
-/** Reads over every namespace that the caller reaches. */
+/** Read calls that span every namespace that the caller may access. */
 type Everywhere = ServiceReads & Pick<Cluster['volumes'], 'transfers'> & Pick<Cluster, 'problems'>
 
 export async function diagnose(

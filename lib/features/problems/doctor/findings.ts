@@ -1,4 +1,7 @@
-/** What the checks of `doctor` read, and how their issues become a finding. Pure. */
+/**
+ * The input of the checks of `skein doctor`, and helpers that combine a check's issues into one finding. A finding is `fine`,
+ * `watch` (a warning) or `stop` (it is not safe to proceed). Pure.
+ */
 
 import type { DialReport } from '../../../model/nodes/dials.js'
 import { listOf } from '../../../model/nodes/host-measures.js'
@@ -19,7 +22,10 @@ export interface DoctorContext {
   readonly next: string | undefined
   /** No peer is to be stopped, so only the present state counts. */
   readonly isHealthCheck?: boolean
-  /** Or why there is no report. `isLasting`: asking again does not help. */
+  /**
+   * The results of the connection attempts between nodes, or the reason why they are unavailable. `isLasting`: a retry does not
+   * help.
+   */
   readonly dials: DialReport | { readonly why: string; readonly remedy: string; readonly isLasting: boolean }
   readonly nowMs: number
 }

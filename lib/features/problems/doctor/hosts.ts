@@ -1,4 +1,7 @@
-/** Turns the reports of container hosts into findings. These are warnings, because an upgrade must not wait for them. Pure. */
+/**
+ * Turns the checks of each Docker host (permissions, firewall, name resolution) into findings of `skein doctor`. These are only
+ * warnings, because they must not block an upgrade. Pure.
+ */
 
 import { hostReasonOf } from '../../../model/legacy-text/host.js'
 import { listOf } from '../../../model/nodes/host-measures.js'

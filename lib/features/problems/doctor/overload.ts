@@ -1,4 +1,7 @@
-/** Names lagging nodes and frequent elections. These are warnings, because stopping a peer may be the fix. Pure. */
+/**
+ * The check of `skein doctor` for lagging nodes and frequent elections. These are only warnings, because stopping a peer may be
+ * the fix. Pure.
+ */
 
 import { describeLag, isLagging, lagRemedy } from '../../../model/nodes/overload.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'

@@ -1,4 +1,7 @@
-/** Warns of a Node.js without security fixes, and of container networks whose packets are too large for their host. Pure. */
+/**
+ * The checks of `skein doctor` for a Node.js version past its end of life, and for container networks whose MTU exceeds the
+ * host's. Pure.
+ */
 
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import { passedEndOfLife } from '../../../model/nodes/node-releases.js'

@@ -1,8 +1,9 @@
 /**
- * Decides whether a peer can safely be stopped now, for an upgrade or permanently. Pure: returns one finding per check.
+ * The core checks of `skein doctor`: can a peer safely be stopped now, for an upgrade or permanently? `next` is that peer, or
+ * undefined for any one manager. Pure: returns one finding per check.
  *
- * A finding is `stop` only if stopping would cause a problem or prevent its repair. A worker's problem blocks stopping that
- * worker, but no other peer.
+ * A finding is `stop` (do not proceed) only if stopping would cause a problem or prevent its repair. Other issues are `watch` (a
+ * warning). A worker's problem blocks stopping that worker, but no other peer.
  */
 
 import { formatMemory } from '../../../base/text/size-text.js'
@@ -266,7 +267,7 @@ function findMeasured({ nodes, next, nowMs }: DoctorContext, { check, fine, with
   return findingOf(check, worst === undefined ? without : fine(worst.value), [...issues, ...unreportedIssues(concerned), ...more])
 }
 
-/** A node that is down has its own line. */
+/** Nodes that are down are skipped, because the `nodes` check reports them. */
 function unreportedIssues(nodes: readonly Node[]): readonly CheckIssue[] {
   const up = nodes.filter(({ state }) => state !== 'down')
   const untold = up.filter(({ load }) => load === undefined || !isTelling(load))

@@ -1,6 +1,7 @@
 /**
- * Names every service that the problem list names. Missing tasks matter before a peer stops, so they are reported without the
- * list's grace period, and with the reason that `skein task why` gives. These are warnings, because the stop may be the fix.
+ * The service checks of `skein doctor`, which cover every service that has a problem in `skein status`. Missing tasks matter
+ * before a peer is stopped, so they are reported without a grace period, and with the reason that `skein task why` gives. These
+ * are only warnings, because the stop may be the fix.
  */
 
 import { SkeinError } from '../../../base/errors.js'
@@ -72,7 +73,7 @@ async function explain({ tasks }: ServiceReads, { id }: Service, call: Call): Pr
     if (task === undefined) return undefined
     if (task.away && task.observed === 'running') return `${task.name} is on ${task.nodeName}, which is down`
     const { text, history } = await tasks.why(task.id, call)
-    // A task that waits for its restart says only that. The attempt before it has the cause.
+    // The status of a task that awaits its restart gives no cause. The previous attempt has it.
     const failed = [task, ...history.slice(0, 1)].find(({ observed }) => observed === 'failed' || observed === 'rejected')
     if (failed === undefined) return text
     return `${text}${failed === task ? '' : `; the last attempt: ${failed.why}`} (skein task logs ${failed.id}${flagOf(failed)})`

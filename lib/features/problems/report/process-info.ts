@@ -1,7 +1,7 @@
 import { release } from 'node:os'
 import { ownSoftware } from '../../../model/level.js'
 
-/** The versions and the size of this process. */
+/** The versions, platform, uptime and memory use of this process, for a bug report. */
 export function processInfo(): Record<string, string | number> {
   return {
     skein: ownSoftware.version,

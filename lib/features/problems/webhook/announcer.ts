@@ -1,11 +1,14 @@
-/** Sends the changes that are due, one message at a time, and records each delivery. */
+/**
+ * Notifies the alert webhook when problems begin and end. It sends one message at a time, retries with backoff, and records each
+ * delivery.
+ */
 
 import type { Clock } from '../../../base/clock.js'
 import type { SentAlert } from '../../../model/problem.js'
 import type { Problem } from '../../../protocol/contract/insight/problems.js'
 import { type EpisodeChange, noticeOf, ProblemEpisodes } from './episodes.js'
 
-/** Where the problems are recorded whose end the receiver is owed. */
+/** Stores notices: the problems that the receiver has been told about, and whose end it has yet to be told. */
 export interface NoticeStore {
   notices(): readonly SentAlert[]
   record(began: readonly SentAlert[], ended: readonly string[]): Promise<unknown>
@@ -24,7 +27,7 @@ const pauseMs = { first: 2_000, max: 60_000 } as const
 export class WebhookAnnouncer {
   readonly #deps: AnnouncerDeps
   readonly #episodes: ProblemEpisodes
-  /** Delivered, and not on record yet. Only the record is tried again, so that the receiver gets no repeat. */
+  /** Changes that were delivered but not yet recorded. Only the recording is retried, so that the receiver gets no duplicate. */
   #unrecorded: readonly EpisodeChange[] = []
   #work: Promise<void> | undefined
   #failures = 0
@@ -54,7 +57,7 @@ export class WebhookAnnouncer {
     })
   }
 
-  /** Ends the pause after a failure, because the receiver has just taken a test. */
+  /** Ends the backoff. Called when the receiver has accepted a test message. */
   retrySoon(): void {
     this.#nextAtMs = Number.NEGATIVE_INFINITY
   }

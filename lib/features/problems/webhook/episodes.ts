@@ -1,8 +1,9 @@
 /**
- * Decides when the webhook learns of a problem's beginning and of its end. Pure.
+ * Debounces the alert webhook: decides when it is told that a problem has begun or ended. A notice is the stored record that a
+ * beginning was delivered. Pure.
  *
- * An episode begins once its problem has been present for `beginMs` in all, and ends once the problem has been absent for a hold
- * time. The hold time doubles with each return of the problem, so a flapping problem soon is one long episode.
+ * An episode begins once its problem has been present for `beginMs` in total, and ends once the problem has been absent for a
+ * hold time. The hold time doubles with each return of the problem, so a flapping problem soon becomes one long episode.
  */
 
 import type { SentAlert } from '../../../model/problem.js'
@@ -64,7 +65,7 @@ export class ProblemEpisodes {
         continue
       }
       episode.problem = problem
-      // An unknown state keeps an episode open, but wakes nobody.
+      // Time in an unknown state keeps an episode open, but does not count towards an alert.
       const lastedMs = episode.lastSeenMs === this.#checkedAtMs && problem.unknown === undefined ? nowMs - this.#checkedAtMs : 0
       episode.presentMs += lastedMs
       episode.criticalMs = problem.severity === 'critical' ? (episode.criticalMs ?? 0) + lastedMs : 0

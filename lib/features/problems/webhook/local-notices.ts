@@ -1,4 +1,7 @@
-/** The notice of a lost quorum. The store cannot take it then, so the manager that sent it keeps it on its own disk. */
+/**
+ * Records that the webhook was alerted to a lost quorum. The cluster state cannot be written without a quorum, so the manager
+ * that sent the alert keeps this record (a "notice") on its own disk.
+ */
 
 import { makeKey, type Storage } from '../../../base/storage/index.js'
 import type { SentAlert } from '../../../model/problem.js'

@@ -5,8 +5,8 @@ import type { Clock } from '../../../base/clock.js'
 const systemLookupMs = 2_000
 
 /**
- * Queries DNS directly if the system's lookup is late. That lookup needs one of libuv's threads, and a hung disk can block them
- * all just when its alert is due.
+ * The DNS lookup for the alert webhook. It queries DNS directly if the system's lookup is slow: that needs one of libuv's
+ * threads, and a hung disk can block them all just when the alert about it must be sent.
  */
 export function lookupWithFallback(clock: Clock): LookupFunction {
   return (host, options, callback) => {

@@ -56,7 +56,7 @@ function eventOf(change: EpisodeChange, { wallMs }: WebhookSender): object {
   }
 }
 
-/** A task's output must not become a line of their own, a disguised link, or a mention of a whole channel. */
+/** Escapes text for chat. A task's output must not be able to add a line, a disguised link, or a mention of a whole channel. */
 function plain(line: string): string {
   return escapeControls(line)
     .replaceAll('&', '&amp;')

@@ -1,7 +1,9 @@
 /**
- * Reports to one receiver from one manager. The leader reports all problems, and records each delivery in the store for its
- * successor. The loss of the quorum is reported by the surviving manager with the lowest id, which also sends its end. If that
- * manager may be gone, the next leader sends the end.
+ * Sends one manager's alerts to the webhook. The leader reports all problems, and records each delivery (a "notice") in the
+ * cluster state for its successor.
+ *
+ * The alert for a lost quorum is called the alarm. The surviving manager with the lowest id sends it, and later its resolution.
+ * If that manager may be gone, the next leader sends the resolution.
  */
 
 import type { Clock } from '../../../base/clock.js'
@@ -40,7 +42,7 @@ export class WebhookReporter {
   readonly #deps: ReporterDeps
   readonly #localNotices: LocalNotices
   readonly #alarm: WebhookAnnouncer
-  /** The end of an outage whose sender is not among the managers that respond. */
+  /** When this leader took over after an outage for which no reachable manager has raised the alarm. */
   #unclaimedAtMs: number | undefined
   #leading: { readonly term: AbortSignal; readonly announcer: WebhookAnnouncer } | undefined
 
@@ -95,8 +97,8 @@ export class WebhookReporter {
   }
 
   /**
-   * Only its sender knows of an alarm. If a manager stays away after an outage, the leader assumes that this manager has raised one.
-   * An end without a beginning harms less than an alarm that never ends.
+   * Only the sender knows that an alarm was raised. If a manager is still missing after an outage, the leader assumes that it
+   * raised one, and takes over sending the resolution. A needless resolution does less harm than an alarm that never resolves.
    */
   async #adoptAlarm(isNewTerm: boolean): Promise<void> {
     const { clock, collector, alarmsOfOthers } = this.#deps
@@ -114,7 +116,10 @@ export class WebhookReporter {
       ])
   }
 
-  /** A manager that still has a leader shows that only this one is cut off, which the leader reports. */
+  /**
+   * True if this manager should raise the alarm. If another manager still has a leader, only this one is cut off, and the leader
+   * reports that.
+   */
   async #isFirstSurvivor(): Promise<boolean> {
     const others = [...(await this.#deps.alarmsOfOthers())]
     return !others.some(([node, state]) => state === 'led' || state === 'raised' || (state === 'ready' && node < this.#deps.node))

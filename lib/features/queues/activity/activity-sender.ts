@@ -1,4 +1,7 @@
-/** Sends the updates of a session's running attempts. The last update of an attempt travels with its end instead. */
+/**
+ * Sends the progress and log lines ("activity") of a queue worker's running jobs to the leader, in periodic batches. A job's last
+ * update is sent with its result instead.
+ */
 import { makeId } from '../../../base/ids.js'
 import type { HolderDeps } from '../../coordination/deps.js'
 import { countFitting } from '../batch.js'
@@ -7,7 +10,7 @@ import type { AttemptActivity } from './attempt-activity.js'
 type SenderDeps = Pick<HolderDeps, 'caller' | 'clock' | 'random'> & { readonly queue: string }
 
 const sendEveryMs = 100
-/** Without updates, an empty batch finds out whether the leader has changed. */
+/** After this many ticks without updates, an empty batch is sent to find out whether the leader has changed. */
 const idleTicks = 10
 const deadlineMs = 2_000
 

@@ -1,4 +1,4 @@
-/** The progress and the logs of jobs, as the leader keeps them for its term. Pure. */
+/** The progress and log lines of queue jobs, which the leader keeps in memory for its term, within a size limit. Pure. */
 import { activityBytesMax, LogTail } from '../../../model/apps/job-activity.js'
 import { namespaceOfKey } from '../../../model/apps/lease.js'
 import { asText, type JobRecord, jobKey } from '../../../model/apps/queue.js'
@@ -7,9 +7,9 @@ import { NamespaceCounter } from '../../../protocol/store/collections/namespace-
 
 interface Entry {
   readonly logs: LogTail
-  /** The rest belongs to this attempt. */
+  /** The attempt that the fields below belong to. The logs span all attempts. */
   attempt: number
-  /** Like the data of a job. */
+  /** The encoded value, with its bytes stored as a string. */
   progress: string
   /** How many calls of `progress` and of `log` have arrived. Updates can be repeated, and can overtake each other. */
   updates: number
@@ -62,7 +62,7 @@ export class ActivityStore {
     return this.#entries.get(namespaceOfKey(queue))?.get(jobKey(queue, id))
   }
 
-  /** The namespace that uses the most gives way. */
+  /** Evicts the oldest entry of the namespace that uses the most memory. */
   #evict(): void {
     const tenant = this.#bytes.largestTenant()
     const namespace = this.#bytes.of(tenant) > this.#bytes.of(undefined) ? tenant : undefined

@@ -1,4 +1,4 @@
-/** The progress and the log lines of one attempt that the leader has not confirmed yet. Pure. */
+/** Buffers the progress and log lines of one attempt at a queue job, in the worker, until the leader confirms them. Pure. */
 import { inspect } from 'node:util'
 import { type InvalidData, packData } from '../../../base/wire/app-data.js'
 import { LogTail, lineOverheadBytes, logBytesMax, progressBytesMax } from '../../../model/apps/job-activity.js'
@@ -6,7 +6,7 @@ import type { ActivityUpdate } from '../../../protocol/contract/apps/queues.js'
 import type { RequestWeight } from '../input.js'
 
 const cutMark = '…'
-/** A character that is cut in two becomes one of three bytes. */
+/** The 3 bytes allow for the replacement character that results if truncation splits a character. */
 const lineBytesMax = logBytesMax - lineOverheadBytes - Buffer.byteLength(cutMark) - 3
 
 export class AttemptActivity {
@@ -56,7 +56,7 @@ export class AttemptActivity {
     while (this.#unconfirmed.lines.length > this.#logged - logged) this.#unconfirmed.shift()
   }
 
-  /** A new leader knows no progress. */
+  /** Call after a change of leader, because progress is kept only in the leader's memory. */
   resendProgress(): void {
     this.#confirmedUpdates = 0
   }

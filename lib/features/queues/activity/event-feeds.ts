@@ -1,6 +1,6 @@
 /**
- * Sends the events of jobs to those who listen. The queues of a namespace share one backlog of recent events, from which a reader
- * continues after it has reconnected.
+ * Streams the events of queue jobs from the leader to subscribers. The queues of a namespace share a channel with one backlog of
+ * recent events, from which a reader resumes after reconnecting. A queue's events are kept only while it has a recording.
  */
 
 import type { Clock } from '../../../base/clock.js'
@@ -15,7 +15,7 @@ export interface RecordedEvent {
   readonly data: Uint8Array
 }
 
-/** A channel as the next leader receives it. */
+/** A channel's metadata, which is handed over to the next leader with its backlog. */
 export interface ChannelLabel {
   readonly owner: string
   readonly recordings: readonly Pick<Recording, 'queue' | 'id' | 'last'>[]

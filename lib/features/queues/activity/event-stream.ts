@@ -1,4 +1,7 @@
-/** An app's subscriptions to the events of a queue. Those of one peer or client share a stream. */
+/**
+ * An app's subscriptions to the events of a queue. Those of one peer or client share one stream from the leader, and each buffers
+ * its events in a `Mailbox`.
+ */
 import { whenAborted } from '../../../base/async/abort.js'
 import type { EventPage, EventPosition } from '../../../protocol/contract/apps/queues.js'
 import type { SubscribeOptions, Subscription } from '../../../protocol/contract/apps/topics.js'
@@ -6,7 +9,7 @@ import { followStream } from '../../coordination/follow.js'
 import type { LeaseProvider } from '../../coordination/lease-provider.js'
 import { Mailbox } from '../../topics/mailbox.js'
 
-/** Every event counts as lying after the start of every mailbox. */
+/** `Mailbox` is made for pub/sub topics. These placeholder positions put every event after the start of every mailbox. */
 const start = { term: 0, index: 0 }
 const relayed = { topic: '', sender: '', serial: 0, index: 1 }
 

@@ -1,4 +1,7 @@
-/** The leader's side of progress, logs and events. None of it enters the log, and only events are handed over to the next leader. */
+/**
+ * The leader's side of the progress, logs and events of queue jobs. Events are derived from changes to the job records. None of
+ * this is written to the Raft log, and only the events are handed over to the next leader.
+ */
 import type { Clock } from '../../../base/clock.js'
 import { packData, unpackData } from '../../../base/wire/app-data.js'
 import type { LabelledBacklog } from '../../../model/apps/backlog-pages.js'
@@ -28,7 +31,10 @@ interface ActivityLabel extends ChannelLabel {
   readonly version: number
 }
 
-/** Follows the tables until it is closed. That is after its term, because commands still commit while leadership moves. */
+/**
+ * Observes the cluster state until it is closed. That happens after its term has ended, because commands still commit while
+ * leadership moves.
+ */
 export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
   readonly updates = new ActivityStore()
   readonly events: EventFeeds
@@ -37,7 +43,7 @@ export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
   readonly #unobserve: () => void
   /** The writes since the last flush that have not been undone. */
   readonly #writes: Write[] = []
-  /** The events of all queues, until `inherit` tells which have readers. */
+  /** Buffers the events of all queues until `inherit` reveals which queues have readers. */
   #early: [queue: string, event: QueueEvent, version: number][] | undefined = []
   #inheritedVersion = 0
 
@@ -74,7 +80,10 @@ export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
     this.events.close()
   }
 
-  /** Called during apply. A refused command restores the earlier records in reverse order. */
+  /**
+   * Called while a command is applied. A rejected command restores the earlier records in reverse order, which cancels its writes
+   * here.
+   */
   #written(queue: string, id: string, job: JobRecord | undefined, was: JobRecord | undefined): void {
     if (this.updates.isEmpty && !this.#isWanted(queue)) return
     if (this.#writes.length === 0) queueMicrotask(() => this.#flush())
@@ -92,7 +101,7 @@ export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
     }
   }
 
-  /** Drops the updates of an attempt that no longer holds its job. */
+  /** Stores a worker's updates, except those of an attempt that no longer holds its job. */
   take(queue: string, lease: string, updates: readonly ActivityUpdate[]): void {
     this.#flush()
     for (const update of updates) {

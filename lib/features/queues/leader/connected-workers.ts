@@ -1,4 +1,10 @@
-/** The workers that follow the leader, and which of them to wake. */
+/**
+ * Tracks the queue workers that have a stream open to the leader ("followers", unrelated to Raft), and wakes idle ones when jobs
+ * can start.
+ *
+ * A woken worker makes an exchange: one request that reports its finished jobs and takes new ones, identified by its "turn". In
+ * an early take, the leader assigns the jobs before that request arrives, which saves a round trip.
+ */
 
 import { keyIn } from '../../../model/apps/lease.js'
 import { workerOf } from '../../../model/apps/queue.js'
@@ -19,9 +25,9 @@ interface Follower {
   readonly lease: string
   readonly wasBlocked: boolean
   readonly feed: WakeFeed
-  /** The slots that its last exchange left empty. 0 once it was woken. */
+  /** How many more jobs it could run after its last exchange. 0 once it has been woken. */
   free: number
-  /** Jobs count as given to it until this time. */
+  /** After a wake-up, it is expected to take this many jobs, until this time. */
   woken: { readonly jobs: number; readonly untilMs: number } | undefined
   /** It has to make an exchange, even if the tables show no job that can start. */
   mustExchange: boolean
@@ -29,19 +35,22 @@ interface Follower {
   latest?: WorkerExchange
   /** Undefined while an exchange is under way. */
   next: NextExchange | undefined
-  /** It was too slow for an early take, and gets none until this time. */
+  /** It was too slow to collect an early take, and gets no other until this time. */
   slowUntilMs: number
 }
 
 /** An exchange on its way through the leader. */
 export interface WorkerExchange {
-  /** See `JobPrefetcher.collect`. */
+  /** Set if jobs were taken early for this exchange. Resolves with whether that take was committed. */
   readonly early: Promise<boolean> | undefined
   /** The exchange was applied, and left `free` of the worker's slots empty. */
   done(free: number, nextTurn: string | undefined): void
 }
 
-/** A withdrawal costs a commit, so a distant worker must not cause one for every job. */
+/**
+ * How long a slow worker gets no early takes. Putting uncollected jobs back costs a commit, which a distant worker must not cause
+ * for every job.
+ */
 const slowForMs = 60_000
 
 export class ConnectedWorkers {
@@ -81,7 +90,7 @@ export class ConnectedWorkers {
     for (const follower of this.#of(queue)) if (follower.lease === lease) follower.feed.poke()
   }
 
-  /** Each item has all that the worker must know. So a mark also makes up for an item that was lost. */
+  /** Opens a worker's stream of notices. Each notice has the full state, so the periodic heartbeat also makes up for a lost one. */
   follow(queue: string, request: MethodParams<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
     const [{ lease, worker, concurrency: free, wasBlocked = false }, feed] = [request, new WakeFeed()]
     // The previous leader may have taken jobs for it, and died before the worker heard of them.
@@ -103,7 +112,10 @@ export class ConnectedWorkers {
     })
   }
 
-  /** @param isRepeated The store knows the request, so the worker may be past the turn that it names next. */
+  /**
+   * Call when a worker's exchange arrives.
+   * @param isRepeated The request was already applied, so the worker may be past the turn that it names as its next.
+   */
   arrived(worker: string, nextExchange: NextExchange, isRepeated: boolean): WorkerExchange {
     const [queue, early] = [keyIn(nextExchange.namespace, nextExchange.queue), this.prefetcher.collect(nextExchange)]
     const exchange: WorkerExchange = {
@@ -150,7 +162,8 @@ export class ConnectedWorkers {
       const job = free === 0 ? undefined : nextFor(this.#queues, queue, lease)
       if (job === undefined) continue
       if (jobs <= 0) return nowMs + wakeTimeoutMs
-      // Taking a lost job rules out its late success, so that is left to a worker that responds.
+      // Taking a job whose worker was lost stops that worker from reporting a late success. So such a job is never taken early,
+      // only by a worker that responds.
       if (job.tries.lostTurn === undefined) this.#takeEarly(queue, follower, nowMs)
       this.#wakeUp(follower, Math.min(jobs, free), nowMs)
       jobs -= free
@@ -166,7 +179,10 @@ export class ConnectedWorkers {
     return [...(this.#byQueue.get(queue)?.values() ?? [])]
   }
 
-  /** @param isAtRest On a busy queue, workers are about to ask anyway. Only an early take is then worth a notice. */
+  /**
+   * Wakes one worker for a job that is not committed yet.
+   * @param isAtRest False on a busy queue, whose workers are about to ask anyway. A worker is then woken only for an early take.
+   */
   #wakeAhead(queue: string, isAtRest: boolean): void {
     const [workers, nowMs] = [this.#of(queue), this.#deps.store.time.now()]
     if (this.#queues.record(queue)?.isPaused) return

@@ -1,7 +1,10 @@
 import { whenAborted } from '../../../base/async/abort.js'
 import { deferred } from '../../../base/async/deferred.js'
 
-/** The leader's end of a stream that sends an item whenever it is poked. Pokes that the reader has not caught up with merge. */
+/**
+ * The leader's end of a stream to a queue's worker or subscriber. Each `poke` makes it compute and send an item. Pokes that
+ * arrive before the reader has caught up are coalesced.
+ */
 export class WakeFeed {
   #isPoked = false
   #isOver = false

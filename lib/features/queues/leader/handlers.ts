@@ -1,4 +1,9 @@
-/** The RPC methods of job queues. */
+/**
+ * The leader's RPC handlers for job queues. Each change to a job is a Raft command; progress and logs stay in the leader's
+ * memory.
+ * A worker listens on `queues.follow`, and calls `queues.exchange` to report finished jobs and take new ones. Its `turn`
+ * identifies that exchange. To save a round trip, the leader may take jobs for a worker before it asks (an "early take").
+ */
 
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
@@ -34,7 +39,7 @@ type QueueOp = Extract<Op, { op: `queue.${string}`; queue: string }>
 /** Blocked jobs go first, because removing the head of a group would let its next job start. */
 const purgeOrder = ['blocked', 'waiting', 'delayed', 'completed', 'dead'] as const
 
-/** For these, a job that no worker has received must not count as active. */
+/** Early takes are put back before these operations, so that a job that no worker has received does not count as active. */
 const opsOnUnstartedJobs = new Set<QueueOp['op']>(['queue.purge', 'queue.cancel', 'queue.configure'])
 
 export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMethods> {
@@ -57,7 +62,7 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     const fingerprints = fingerprintsOf('queues.add', { queue, entries: [{ requestId, ...entry }] })
     const own = { ...context, requestId: requestIdIn(store.view(), context.namespace, requestId), fingerprints }
     if (entry.jobs.length === 0 && entry.keys !== undefined) {
-      // `queue.add` takes a list without a new job for a repetition, and would skip the keys.
+      // `queue.add` treats a list without a new job as a retry, and would skip the kv changes. So they are submitted directly.
       const ops = transactionOps(entry.keys).map((op) => ({ ...op, ...inNamespace(context.namespace) }))
       await store.submit(ops, submissionOf(own))
       return []
@@ -74,7 +79,10 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     return [...news, version]
   }
 
-  /** Repeats an operation for the jobs that are in `states` now, so that jobs which keep arriving cannot prolong the call. */
+  /**
+   * Retries or purges jobs in batches. It handles only as many as are in `states` now, so that jobs which keep arriving cannot
+   * prolong the call.
+   */
   const sweep = async (
     op: Extract<QueueOp, { op: 'queue.retry' | 'queue.purge' }>,
     states: readonly QueueJobState[],
@@ -97,7 +105,8 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
   }
 
   return {
-    // Without the signal: aborting cannot undo a proposal, and Node warns of so many listeners.
+    // The signal is dropped: aborting cannot undo a proposal, and one listener per entry would trigger Node's
+    // MaxListenersExceededWarning.
     'queues.add': async ({ queue, entries }, { signal: _, ...context }) => {
       const added = Promise.allSettled(entries.map((entry) => add(queue, entry, context)))
       if (entries.some(({ jobs }) => jobs.some(([, , delayMs, , group]) => delayMs === 0 && group === '')))
@@ -107,7 +116,8 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     'queues.exchange': async ({ worker, notes, nextTurn, ...exchange }, context) => {
       const [{ namespace }, { queue, lease, turn, ends, take, mayBlock }] = [context, exchange]
       if (notes !== undefined) controller()?.activity.take(keyIn(namespace, queue), lease, notes)
-      // An exchange that only takes jobs is the same request as an early take for its turn.
+      // An exchange that only takes jobs shares its request id with the early take for its turn, so that only one of the two is
+      // applied.
       const isOnlyTake = nextTurn !== undefined && ends.length === 0
       const requestId = isOnlyTake ? requestIdIn(store.view(), namespace, turn) : context.requestId
       const isRepeated = store.view().outcomeOf(requestId) !== undefined

@@ -1,6 +1,7 @@
 /**
- * Takes jobs for an idle worker while it is being woken, so that the commit and the worker's round trip overlap. The worker starts
- * them only once its exchange has collected them. So until then this leader may put them back.
+ * Lets the leader take jobs for an idle queue worker while that worker is being woken, so that the Raft commit and the worker's
+ * round trip overlap. The worker starts them only once it has collected them with an exchange (its request for jobs, identified
+ * by its `turn`). Until then, the leader may put them back.
  */
 
 import type { Clock } from '../../../base/clock.js'
@@ -41,9 +42,15 @@ interface Take {
 
 /** If a woken worker has not asked within this time, the next one is woken. A shorter time wakes several for one job. */
 export const wakeTimeoutMs = 100
-/** A worker that is as far away as the other managers asks at the moment of the commit. It gets this share of that time on top. */
+/**
+ * A worker that is as far away as the other managers asks at the moment of the commit. It gets at least this fraction of the
+ * commit's duration as extra time.
+ */
 const slack = 0.25
-/** A worker with less of its lease left has missed a renewal. Its jobs would count as lost if the lease ended before they are back. */
+/**
+ * A worker with less than this fraction of its lease left has missed a renewal, and gets no prefetched jobs. They would count as
+ * lost if the lease ended before they were put back.
+ */
 const leaseLeftMin = 0.7
 
 export class JobPrefetcher {
@@ -62,10 +69,10 @@ export class JobPrefetcher {
     // A start would count towards the rate even if it is withdrawn.
     if (queues.record(keyIn(namespace, queue))?.settings.rateMax !== undefined) return false
     if (leaseLeftMs(lease) <= leaseLeftMin * (leases.lease(lease)?.ttlMs ?? 0)) return false
-    // A repetition that the store has forgotten may have named a turn that is long past.
+    // A retried request whose id the store has forgotten may have named a turn that was already used.
     if (queues.takenIn(lease, turn).length > 0) return false
     const op = { ...exchangeOf(next), ends: [], take }
-    // The worker's exchange has this id too, so it is a repetition for every leader.
+    // The worker's exchange uses the same request id, so any leader treats it as a duplicate of this command.
     const committed = store.submit([op], { by: 'leader', requestId: requestIdIn(store.view(), namespace, turn) }).then(
       () => true,
       () => false,
@@ -86,14 +93,14 @@ export class JobPrefetcher {
     return this.#uncollected.size === 0 ? undefined : this.#remove(exchange)?.committed
   }
 
-  /** For a worker that is late or gone. Never rejects. */
+  /** Puts back the jobs of a worker that is late or gone. Never rejects. */
   async withdraw(next: NextExchange): Promise<void> {
     await this.#uncollected.get(keyOf(next))?.committed
     const take = this.#remove(next)
     if (take !== undefined && this.#putBack(next)) take.listener.withdrawn()
   }
 
-  /** A command that is submitted next finds the queue's uncollected jobs waiting, so it can remove them or keep them from starting. */
+  /** Puts back all of a queue's uncollected jobs, so that the next command can remove them or keep them from starting. */
   withdrawFrom(queue: string): void {
     for (const next of this.#exchangesOf(queue)) if (this.#putBack(next)) this.#remove(next)
   }

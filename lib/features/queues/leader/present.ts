@@ -120,7 +120,10 @@ export function pageOfJobs(
   }
 }
 
-/** A revoked job is sent too: only its worker knows whether an earlier response arrived, and so only the worker can end the hold. */
+/**
+ * A job as its worker receives it. A revoked (cancelled or replaced) job is sent too: only the worker knows whether an earlier
+ * response arrived, so only it can release the job.
+ */
 export function takenJob(job: JobRecord): TakenJob {
   const { id, data, tries, group, policy } = job
   return [id, asBytes(data), Math.max(1, tries.attempt), group, policy[3], isRevoked(job) ? 0 : policy[0] - tries.failures]
@@ -130,7 +133,10 @@ export function takenJobOfLevel5({ id, data, tries, group, policy }: JobRecord):
   return [id, asBytes(data), tries.attempt, group, policy[3]]
 }
 
-/** As many as fit into a message. The rest follow with the stream's marks. */
+/**
+ * The cancelled or replaced jobs that a lease still holds, as many as fit into one message. The rest follow with the stream's
+ * heartbeats.
+ */
 export function revocationsFor(lease: string, revoked: Iterable<JobRecord>): readonly Revocation[] {
   return [...revoked]
     .flatMap(({ id, state, hold }): Revocation[] =>

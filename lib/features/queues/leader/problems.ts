@@ -1,4 +1,7 @@
-/** Finds the queues that have dead jobs, hung or blocking handlers, schedules that add no jobs, or jobs that no worker takes. Pure. */
+/**
+ * Reports problems of job queues in `skein status`: dead (dead-letter) jobs, hung or blocking handlers, schedules that add no
+ * jobs, and jobs that no worker takes. Pure.
+ */
 
 import { type FoundProblem, type ProblemContext, pluralize } from '../../../control/manager/problem-context.js'
 import {
@@ -114,6 +117,7 @@ function ofNoWorker({ view, workersOf }: ProblemContext, queue: QueueRecord): Fo
   }
 }
 
+/** Decides how a problem that is no longer detected has ended. */
 function endOfQueue({ view, workersOf }: ProblemContext, subject: string): ProblemOutcome {
   const [what, path] = headOf(subject)
   const [namespace, name] = headOf(path)

@@ -1,6 +1,7 @@
 /**
- * The leader's side of queues: wakes idle workers, ends delays, drops old jobs and sends results. It keeps nothing that a new
- * leader cannot learn from the tables and from the streams that workers open again.
+ * The leader's background work for job queues. Whenever a queue changes or its timer fires, it wakes idle workers, sends results
+ * to waiting callers, and submits a "tidy" command that releases due delayed jobs and deletes old ones.
+ * It keeps nothing that a new leader cannot rebuild from the cluster state and from the streams that workers reopen.
  */
 
 import { messageOf } from '../../../base/errors.js'
@@ -95,7 +96,10 @@ export class QueueController implements Controller {
     yield* this.workers.follow(queue, request, signal)
   }
 
-  /** The tables must include every job that was acknowledged before the call. */
+  /**
+   * Streams the outcomes of the given jobs. The caller must first ensure that the local state includes every job acknowledged so
+   * far.
+   */
   async *results(
     { queue: name, ids, 'versions?': versions }: MethodParams<'queues.results'>,
     namespace: string,

@@ -1,6 +1,7 @@
 /**
- * Ends the wait for the holder of an expired lease, when its time is over or its process is gone. The time is monotonic, so no
- * jump of the wall clock ends it. A new leader gives every reservation its full time again.
+ * When a queue worker's lease expires, its jobs may stay reserved for it, in case its event loop was only blocked. The leader
+ * releases them here once the reservation's time is up or the process is gone. The time is monotonic, so a jump of the wall clock
+ * has no effect. A new leader gives every reservation its full time again.
  */
 
 import { pause } from '../../../base/pause.js'
@@ -25,7 +26,7 @@ export class JobReservations {
     this.#deps = deps
   }
 
-  /** Takes all reservations of the tables. None ends every watch. */
+  /** Call with all current reservations. Any other is no longer watched, so an empty list stops everything. */
   watch(reservations: readonly JobReservation[]): void {
     const times = new Map(reservations.map(({ lease, forMs }) => [lease, forMs]))
     for (const [lease, { forMs, over }] of this.#watched) {

@@ -1,4 +1,4 @@
-/** Sends the endings of jobs to the callers that await them. */
+/** Streams the final outcomes ("endings") of queue jobs from the leader to the callers that await their results. */
 
 import { isFinished, type JobRecord, jobKey, resultBytesMax } from '../../../model/apps/queue.js'
 import type { JobEnding } from '../../../protocol/contract/apps/queues.js'
@@ -7,7 +7,7 @@ import { endingOf } from './present.js'
 
 export interface AwaitedJob {
   readonly id: string
-  /** See `JobEnding.version`. */
+  /** The log index of the caller's add, if known. It distinguishes jobs that reuse an id. */
   readonly version: number | undefined
   /** Undefined if the job is not kept. */
   readonly job: JobRecord | undefined

@@ -1,11 +1,17 @@
-/** Fires the schedules that are due. It has no timer while there is no schedule. */
+/**
+ * The leader's controller for recurring queue jobs (`queue.schedule`): fires each schedule that is due, which adds its job. It
+ * sets no timer while there is no schedule.
+ */
 import { type ControllerDeps, type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import { wakeMsOf } from '../../../model/apps/job-schedule.js'
 import type { ScheduleFiring } from '../../../protocol/store/resources/queue/schedule-ops.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { firingsAt } from './plan.js'
 
-/** A thousand different expressions in time zones would block the leader for longer than an election timeout. */
+/**
+ * Limits the computing time of one round. A thousand different cron expressions with time zones would otherwise block the leader
+ * for longer than an election timeout.
+ */
 const planMsMax = 20
 /** The wall clock can jump at any time. */
 const checkClockMs = 1_000

@@ -1,4 +1,4 @@
-/** The RPC methods of job schedules. */
+/** The RPC handlers for queue schedules, which add a job at a fixed interval or by a cron expression. */
 
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { Handlers } from '../../../control/manager/api/handlers.js'
@@ -20,7 +20,7 @@ export function scheduleHandlers({
     async 'queues.schedule'(request, context) {
       const [{ queue, job, timing }, wallMs] = [request, Math.floor(clock.wallMs())]
       const [label, key] = [`queue ${queue}: schedule`, jobKey(keyIn(context.namespace, queue), job[0])]
-      // The caller's Node may know other time zones.
+      // Validated again here, because the caller's version of Node may know time zones that the leader's does not.
       if ('cron' in timing) checkCron(label, timing)
       const was = schedules().get(key)
       const dueMs = firstDueMs(timing, was?.used ?? [], wallMs)

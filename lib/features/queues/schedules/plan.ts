@@ -1,4 +1,7 @@
-/** Decides which schedules fire, and when they are due next. Pure. */
+/**
+ * Decides, for the leader, which queue schedules fire (add a job) and when they are due next. If the wall clock was set back,
+ * schedules are replanned instead. `used` holds the time ranges that have already fired, so that no time fires twice. Pure.
+ */
 import { nextCronMs } from '../../../model/apps/cron.js'
 import {
   type JobScheduleRecord,
@@ -13,7 +16,10 @@ import type { ScheduleFiring } from '../../../protocol/store/resources/queue/sch
 
 type NextCron = typeof nextCronMs
 
-/** A clock that is behind by less, as that of a new leader may be, only makes jobs that much later. */
+/**
+ * A clock counts as set back only beyond this. A smaller difference, as after a change of leader, merely delays jobs by that
+ * much.
+ */
 const setBackMs = 1_000
 
 /** The first time after `nowMs` that has not fired. */

@@ -1,24 +1,28 @@
-/** Chooses whose rules read a stack's files, and the stack's name. An upgrade must not change a deployed stack. Pure. */
+/**
+ * Chooses a stack's name and its "reading", or dialect: whether its files are parsed by the rules of `docker stack deploy` or of
+ * `docker compose`. The two can differ in the name, the variables and how files are merged. A deployed stack keeps its reading,
+ * so that upgrading skein does not change it. The mode is a separate choice, of how the services run. Pure.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import type { StackMode, StackModeInfo } from '../../../model/stacks/stack-mode.js'
 
 export interface DialectOptions {
   readonly mode?: StackMode | undefined
-  /** Overrides what the stack remembers. */
+  /** Overrides the reading with which the stack was deployed. */
   readonly reading?: StackMode | undefined
   /** The command is `skein compose`. */
   readonly isCompose?: boolean | undefined
 }
 
-/** What the files say in one reading. */
+/** The stack name and the mode that the files yield in one reading. */
 export interface DialectCandidate {
   readonly name: string
   readonly mode?: StackMode | undefined
 }
 
 export interface DeployedDialect extends StackModeInfo {
-  /** The stack has only its history. */
+  /** The stack's services have been removed, and only its history is left. */
   readonly isDown: boolean
 }
 
@@ -27,7 +31,7 @@ export interface DialectChoice {
   readonly reading: StackMode
   /** The mode of the deploy, unless its option or the running services decide. */
   readonly mode: StackMode | undefined
-  /** What the stack remembers of Compose's reading. */
+  /** The Compose project name. A deployed stack that records one was read by Compose's rules. */
   readonly project: string
 }
 
@@ -47,7 +51,7 @@ export function chooseReading(
   const isWished =
     dialectOptions.reading === undefined ? dialectOptions.isCompose || isInMode : dialectOptions.reading === 'compose'
   const follows = isWished || (dialectOptions.reading === undefined && (earlier?.project ?? later?.project) !== undefined)
-  // A stack that Compose's rules have named is another project, unless they give it this name.
+  // The stack under Swarm's name is taken to be this one, unless it was deployed as a different Compose project.
   const keepsName =
     earlier !== undefined && (earlier.project === undefined || earlier.project.toLowerCase() === compose.name.toLowerCase())
   if (keepsName && swarm.name !== compose.name && later?.project !== undefined) {

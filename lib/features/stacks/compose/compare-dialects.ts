@@ -1,4 +1,7 @@
-/** Finds what Compose's reading of some files would change in Swarm's. Messages show no value of a variable. Pure. */
+/**
+ * Compares two "readings" of the same stack files: parsed by the rules of `docker stack deploy`, and by those of
+ * `docker compose`. The differences become warnings, which never show a variable's value. Pure.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { relative } from '../../../base/paths.js'

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { StackConfig } from '../../../model/stacks/loaded-stack.js'
 import { namespaceLabel } from './deploy-plan.js'
 
-/** What a deploy does with configs before it comes to the services. */
+/** What a deploy does with configs before it creates or updates the services. */
 export interface ConfigPlan<Current> {
   readonly create: readonly StackConfig[]
   /** Existing configs with the same data but different labels. A null value removes a label. */

@@ -1,3 +1,4 @@
+/** Helpers for the top-level `secrets`, `configs`, `networks` and `volumes` of a Compose file. */
 import { pathTo } from '../../../model/validate.js'
 import type { Diagnostics } from './diagnostics.js'
 import { readFlag, readText, reportUnexpected, type YamlField } from './fields.js'

@@ -68,7 +68,7 @@ function meanTheSame(a: ServiceSpec, b: ServiceSpec): boolean {
   return isDeepStrictEqual(a, b) || isDeepStrictEqual(meaningOf(a), meaningOf(b))
 }
 
-/** A resolved spec holds neither the policies of a service nor what it waits for. */
+/** The values to compare. A resolved spec omits a service's policies and dependencies, so they are added. */
 function meaningOf(spec: ServiceSpec): readonly unknown[] {
   const { update = {}, rollback = {}, availability, dependsOn = [], preDeploy, priority = 0 } = spec
   const dependencies = dependsOn.map(resolveDependency).sort((a, b) => (a.service < b.service ? -1 : 1))

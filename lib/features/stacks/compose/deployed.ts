@@ -1,4 +1,7 @@
-/** Asks a cluster what it remembers of a stack. */
+/**
+ * Looks up the mode (Swarm or Compose) and the Compose project name with which a stack was deployed, from its services or else
+ * its release history. They decide by whose rules its files are parsed.
+ */
 
 import { isSkeinError } from '../../../base/errors.js'
 import { isOneOff } from '../../../model/spec/one-off.js'

@@ -1,7 +1,10 @@
 import type { Note, Place } from '../../../model/stacks/note.js'
 import { ParseBudget } from './source/budget.js'
 
-/** All diagnostics of a stack. Reading continues after a problem, so that one run reports every problem. */
+/**
+ * The errors and warnings collected while a stack's Compose files are parsed. Parsing continues after an error, so that all of
+ * them are reported at once.
+ */
 export interface Diagnostics {
   /** Errors that make the file invalid. */
   readonly problems: Note[]

@@ -1,3 +1,7 @@
+/**
+ * Readers for the basic value types of a Compose file. They record errors in `diagnostics`, with the path and line, instead of
+ * throwing.
+ */
 import { pathTo } from '../../../model/validate.js'
 import { type Diagnostics, reportNoEffect } from './diagnostics.js'
 import type { IgnoredKeys } from './keys.js'

@@ -1,4 +1,7 @@
-/** Secrets and configs are immutable. When a stack changes the data of `NAME`, a deploy creates `NAME-2`, then `NAME-3`. */
+/**
+ * Secrets and configs are immutable. When a stack changes the data of `NAME`, a deploy creates `NAME-2`, then `NAME-3`. These are
+ * the generations of `NAME`, and a label on each records the original name.
+ */
 
 import type { PayloadKind } from '../../../model/data/payload.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'

@@ -1,10 +1,11 @@
 /**
- * compose: turns a stack file into service specs, or into one error that lists all its problems.
+ * compose: turns a stack's Compose files into service specs, or into one error that lists all their problems.
+ * `docker compose` and `docker stack deploy` interpret the same files differently, so `project.ts` parses them by both sets of
+ * rules and chooses one. The parsing stages are in `settings.ts` and `source/stages.ts`. Only `load.ts` and `load-env-file.ts`
+ * access the disk.
+ * Keys follow the Compose specification; names and labels follow Docker's `stack deploy`.
  *
  * May import: base, model. Must never know: clusters, peers, how a spec is carried out.
- * `project.ts` reads the files by Compose's rules and by Swarm's, and chooses. The stages are in `settings.ts` and `source/stages.ts`.
- * Pure except `load.ts` and `load-env-file.ts`, which hand the disk to the loader and read `--env-file`.
- * Source: the Compose specification for the keys; Docker's `stack deploy` for names and labels.
  * @module
  */
 

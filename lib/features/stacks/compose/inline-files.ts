@@ -1,4 +1,7 @@
-/** What is different for a stack that is given as text: it has only the files that came with it, and perhaps no directory. */
+/**
+ * Support for a stack that is passed as YAML text instead of being read from disk. It can use only the files that were passed
+ * ("enclosed") with it, and may have no project directory.
+ */
 
 import { prefixOf, relative, resolve } from '../../../base/paths.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
@@ -7,7 +10,7 @@ import { type Diagnostics, recordError, warnAt } from './diagnostics.js'
 import { valueBytes } from './source/budget.js'
 
 export interface InlineFiles {
-  /** The made-up or given directory at which the paths of the text start. It is never read. */
+  /** The directory against which relative paths are resolved: the caller's `dir`, or a placeholder. It is never read. */
   readonly root: string
   /** By absolute path. */
   readonly files: ReadonlyMap<string, Uint8Array>

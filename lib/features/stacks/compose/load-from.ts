@@ -1,4 +1,8 @@
-/** Reads the files of a stack in one dialect. It has no way to a file or a variable except the `Supply` that it is handed. */
+/**
+ * Loads a stack's Compose files, and the files that they refer to, in one dialect: by the rules of `docker compose` or of
+ * `docker stack deploy`. It accesses files and variables only through the `StackInputs` that it is given. A payload is a secret
+ * or config.
+ */
 
 import { keepIdentity } from '../../../base/copy.js'
 import { codeOf, SkeinError } from '../../../base/errors.js'
@@ -50,7 +54,7 @@ export interface StackInputs extends ProjectRequest {
   readonly inlineFiles?: InlineFiles
   readonly nodes?: ListNodes | undefined
   readonly services?: ListServices | undefined
-  /** Default: what `nodes` and `services` say. */
+  /** Describes the target cluster. Default: derived from `nodes` and `services`. */
   readonly destination?: (() => Promise<DeployTarget>) | undefined
 }
 
@@ -113,7 +117,10 @@ export interface StackOrigin {
   locationOf(setting: SettingRef): Omit<Problem, 'why'>
 }
 
-/** A stack is plain data. The key is a part of it that changed copies still share. */
+/**
+ * Kept outside the stack, which must remain plain data. The key is its `warnings` array, which modified copies of the stack still
+ * share.
+ */
 const origins = new WeakMap<Stack['warnings'], StackOrigin>()
 
 export function originOf(stack: Pick<Stack, 'warnings'>): StackOrigin | undefined {
@@ -228,7 +235,7 @@ export function outlineOrThrow({
   }
 }
 
-/** Asks the cluster only about a service that may be a process or a container. */
+/** Parses the stack. The cluster is queried only if some service could run either as a process or as a container. */
 async function readForDestination(input: Input, inputs: StackInputs): Promise<ParsedStack> {
   const readWith = (containers: readonly { readonly key: string }[]) =>
     readWithAllFiles(input, inputs, new Set(containers.map(({ key }) => key)))
@@ -287,7 +294,8 @@ async function readWithAllFiles(
       drivers = declarationsForFiles(await listed('nodes', nodes))
     else if (contents.wanted.size === 0) {
       if (dialect === 'compose' || !variables.missed.has('COMPOSE_PROJECT_NAME')) return parsed
-      // Swarm's reading provides this variable only where it is missed. Its value may come from the file, so it takes another pass.
+      // The Swarm dialect defines this variable only if the files use it and it is unset. Its value may come from the file, so it
+      // needs another pass.
       shell = { ...env, COMPOSE_PROJECT_NAME: parsed.name }
     }
     for (const path of contents.wanted) known.set(path, await readContent(path, read))

@@ -1,4 +1,8 @@
-/** Makes a stack of a project, and reads a loaded stack again if its deploy calls for the other dialect. */
+/**
+ * Loads a stack from its Compose files in one "reading", or dialect: by the rules of `docker compose` or of
+ * `docker stack deploy`. The right one depends on what is deployed, so a stack that was loaded without a cluster may be parsed
+ * again at deploy, keeping the caller's edits.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { invalidOption } from '../../../model/options.js'
@@ -19,11 +23,14 @@ interface Loaded {
   readonly pristine: Stack | undefined
 }
 
-/** A stack is plain data. The key is a part of it that changed copies still share. */
+/**
+ * Kept outside the stack, which must remain plain data. The key is its `warnings` array, which modified copies of the stack still
+ * share.
+ */
 const loadedStacks = new WeakMap<Stack['warnings'], Loaded>()
 
 /**
- * @param find Without it the stack counts as new, until `stackForMode` knows better.
+ * @param find Looks up the deployed stack. Without it, the stack is treated as new until `stackForMode` checks at deploy.
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION
  */
 export async function loadProject(inputs: StackInputs, dialectOptions: DialectOptions, find?: FindDeployed): Promise<Stack> {
@@ -80,7 +87,10 @@ async function load(project: ComposeProject, dialectOptions: DialectOptions, fin
   return stack
 }
 
-/** The label makes the reading stick. Releases keep it too, so it survives a rollback and the removal of the services. */
+/**
+ * Records the reading in a label, so that later deploys use the same one. The stack's releases keep the label too, so it survives
+ * a rollback and the removal of the services.
+ */
 function marked(specs: readonly ServiceSpec[], { reading, project }: ChosenStack): readonly ServiceSpec[] {
   return specs.map((spec) => {
     const { [modeLabels.project]: _, ...labels } = spec.labels ?? {}

@@ -23,7 +23,10 @@ export interface LoadStackTextOptions {
   readonly files?: Readonly<Record<string, string | Uint8Array>> | undefined
   /** An absolute directory on the nodes, for relative bind mounts and working directories. Without it they are refused. */
   readonly dir?: string | undefined
-  /** Whose rules find the variables and merge the files. Default: those of the mode, until a deploy knows the stack. */
+  /**
+   * Whether variables are resolved and files merged by Compose's rules or by Swarm's. Default: those of the stack's mode, until a
+   * deploy finds how the stack was deployed before.
+   */
   readonly reading?: StackMode | undefined
   /** Services whose profiles are enabled, with those of their dependencies. Default none. */
   readonly enable?: readonly string[] | undefined

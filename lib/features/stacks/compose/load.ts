@@ -1,4 +1,7 @@
-/** Loads a stack from this host. Only here does the loader meet the disk, standard input and the working directory. */
+/**
+ * Loads a stack from Compose files on this host. It supplies the disk, standard input and the working directory to the rest of
+ * the loader, which does no I/O of its own.
+ */
 
 import { readStreamAtMost } from '../../../base/async/read-stream.js'
 import { copyInput } from '../../../base/copy.js'
@@ -26,7 +29,10 @@ export interface LoadStackOptions {
   readonly cwd?: string | undefined
   /** How files are read; default: from the disk, a pipe until it ends. The name `-` is standard input. */
   readonly read?: ReadFile | undefined
-  /** Whose rules find the variables and merge the files. Default: those of the mode, until a deploy knows the stack. */
+  /**
+   * Whether variables are resolved and files merged by Compose's rules or by Swarm's. Default: those of the stack's mode, until a
+   * deploy finds how the stack was deployed before.
+   */
   readonly reading?: StackMode | undefined
   /** Services whose profiles are enabled, with those of their dependencies. Default none. */
   readonly enable?: readonly string[] | undefined

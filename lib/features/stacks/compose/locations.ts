@@ -1,4 +1,7 @@
-/** Finds the location in a stack's files of something that a cluster refuses after the files were read. */
+/**
+ * Maps a setting that the cluster has rejected back to its key and line in the stack's Compose files, so that the error can point
+ * there.
+ */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Place } from '../../../model/stacks/note.js'
@@ -14,7 +17,7 @@ import type { SourceNode } from './source/source-tree.js'
 export interface SettingRef {
   readonly kind: 'service' | 'build' | 'network' | 'secret' | 'config'
   readonly name: string
-  /** As in a spec. Empty for the whole object. */
+  /** The property path in the spec, such as `task.mounts[0]`. Empty for the whole object. */
   readonly path: string
 }
 
@@ -48,7 +51,7 @@ function locationInService(service: YamlField, spec: ServiceSpec, path: string):
     return within(service, entryOf(service.source, 'labels') === undefined ? ['deploy', 'labels'] : ['labels'])
   const items = (list === 'task.mounts' ? ['volumes', 'tmpfs'] : keys.slice(0, 1)).flatMap((key) => itemsOf(service, key))
   const { length } = (list === 'task.mounts' ? spec.task.mounts : spec[list as 'ports' | 'routes']) ?? []
-  // Merged files and ranges change the numbering.
+  // Merged files and port ranges change the numbering, so the index is used only if both lists have the same length.
   return (items.length === length ? items[Number(index)] : undefined) ?? within(service, keys.slice(0, 1))
 }
 

@@ -13,7 +13,10 @@ export function nearest(word: string, candidates: Iterable<string>): string | un
   return best
 }
 
-/** Insertions, deletions, replacements and swaps of neighbours that turn `a` into `b`; `bound` once it is at least that. */
+/**
+ * The number of insertions, deletions, replacements and adjacent swaps that turn `a` into `b`. Returns `bound` at once if the
+ * lengths differ by that much.
+ */
 function editDistance(a: string, b: string, bound: number): number {
   if (Math.abs(a.length - b.length) >= bound) return bound
   let twoAgo: number[] = []

@@ -1,11 +1,17 @@
-/** Prints the merged source of a stack as one stack file, which deploys the same from the first file's directory. */
+/**
+ * Prints a stack's merged Compose files as one YAML file, which gives the same stack when it is deployed from the first file's
+ * directory.
+ */
 import { Scalar, stringify } from 'yaml'
 import { relative, resolve } from '../../../base/paths.js'
 import type { LineIndex } from './source/line-index.js'
 import { isUsersKey } from './source/source.js'
 import type { SourceMap, SourceNode, SourceScalar } from './source/source-tree.js'
 
-/** Where a value is a path. Keys are joined with `/`, and the items of a list have the key of the list. */
+/**
+ * Matches the keys whose values are file paths. Nested keys are joined with `/`, and the items of a list have the key of the
+ * list.
+ */
 const pathKeys =
   /^\/(?:(?:secrets|configs)\/[^/]+\/file|services\/[^/]+\/(?:build|build\/context|working_dir|label_file|env_file|env_file\/path))$/
 const mountKeys = /^\/services\/[^/]+\/volumes(?:\/source)?$/
@@ -27,7 +33,8 @@ export function printStack(root: SourceMap, lines: LineIndex, base: string | nul
   }
   const entries = root.entries.filter(({ key }) => !isUsersKey(key))
   const text = stringify(plain({ ...root, entries }, '', 0), { lineWidth: 0, compat: 'yaml-1.1', doubleQuotedAsJSON: true })
-  // JSON leaves these characters as they are. `safely` has put each of them between double quotes.
+  // JSON quoting does not escape these invisible characters. `quoteIfNeeded` has put every string that has them in double quotes,
+  // where escapes are valid.
   return text.replace(/[\x7f-\x9f\p{Cf}\p{Zl}\p{Zp}]/gu, (each) => {
     const hex = (each.codePointAt(0) as number).toString(16)
     return hex.length > 4 ? `\\U${hex.padStart(8, '0')}` : `\\u${hex.padStart(4, '0')}`

@@ -1,4 +1,4 @@
-/** Decides which services of a stack are active. */
+/** Decides which services of a Compose file are active, according to their `profiles`. */
 import { pathTo } from '../../../model/validate.js'
 import { emptyDiagnostics } from './diagnostics.js'
 import { readFlag, readTexts } from './fields.js'

@@ -1,6 +1,7 @@
 /**
- * The loader's front. The same files can mean one thing to Compose and another to Swarm, and which applies may depend on the
- * deployed stack. So it reads them in both dialects, takes one, and warns of the differences. No file is read twice.
+ * The entry point of the Compose file loader. The same files can mean one thing to `docker compose` and another to
+ * `docker stack deploy` (Swarm), and which applies may depend on how the stack was deployed before. So it parses them in both
+ * dialects, or "readings", chooses one, and warns of the differences. No file is read twice.
  */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
@@ -26,7 +27,10 @@ import { earlySettingsOf } from './settings.js'
 import type { FileContent } from './source/referenced-files.js'
 import { asStackName } from './source/stages.js'
 
-/** The files in one dialect. It has an `error` unless it has an `outline`. */
+/**
+ * The result of parsing the files in one dialect. It has either an `error` or an `outline`, which is the stack without the data
+ * of its secrets and configs.
+ */
 interface Attempt {
   readonly parsed?: ParsedFiles
   readonly payloads?: StackPayloads
@@ -38,13 +42,13 @@ export interface ChosenStack extends DialectChoice {
   readonly parsed: ParsedFiles
   /** With the chosen mode, and the warnings about the other reading. */
   readonly outline: StackOutline
-  /** Undefined unless the project reads them. */
+  /** The data of secrets and configs. Undefined unless the project was asked to read them. */
   readonly payloads: StackPayloads | undefined
-  /** The cluster's response may have lacked the specs of removed services. */
+  /** The choice may still change: the cluster was not asked, or its response may have lacked the specs of removed services. */
   readonly isTentative: boolean
   /** The deployed stack has Compose's reading already. */
   readonly isRemembered: boolean
-  /** The other reading gives another stack, or none. */
+  /** The other reading gives a different stack, or fails. */
   readonly isDisputed: boolean
 }
 
@@ -203,8 +207,9 @@ function namedOf({ parsed }: Attempt): ParsedFiles | undefined {
 }
 
 /**
- * `skein compose` cannot know the flags of earlier deploys. If they made up for the differences, as `-c` does for COMPOSE_FILE in
- * `.env`, then it is Swarm's reading that would change the stack.
+ * Infers the reading from the running services, because `skein compose` cannot know the flags of earlier deploys. If those flags
+ * made up for the differences, as `-c` does for COMPOSE_FILE in `.env`, then Swarm's reading is the one that would change the
+ * stack.
  */
 function readingOfRunning(stack: string, running: readonly ServiceSpec[], differences: readonly DialectDifference[]): StackMode {
   const evidence = evidenceIn(running, differences)

@@ -1,4 +1,7 @@
-/** Finds the paths of a stack that may travel to the nodes. The deploy decides, because it knows the disk and the cluster. Pure. */
+/**
+ * Finds the local paths of a stack that may be uploaded ("sent") to the nodes: relative bind mounts, those marked with
+ * `x-skein-send`, and `x-skein-files`. The deploy makes the final decision, because it can see the disk and the cluster. Pure.
+ */
 
 import { isWindowsPath, prefixOf, relative } from '../../../base/paths.js'
 import type { Mount } from '../../../model/data/mount.js'
@@ -24,7 +27,10 @@ const bindDetails = new WeakMap<
   Pick<StackPath, 'send' | 'files'> & { readonly isRelative: boolean; readonly isShort: boolean }
 >()
 
-/** Records how a bind mount was written. Returns whether its files came with the text. */
+/**
+ * Records how a bind mount was written. Returns true if the stack was passed as text together with this mount's files, and they
+ * may be uploaded.
+ */
 export function recordBind(
   mount: Mount & { readonly source: string },
   field: YamlField,
@@ -72,7 +78,7 @@ export function pathsOf(
   return [...paths, { ...pathOf(code), ...(inlineFiles && { files: files ?? null }) }]
 }
 
-/** The file at a path, or the files below it. */
+/** Among the files that were passed with a stack's text, the one at this path, or those below it. */
 function enclosedAt(
   path: string,
   { root, files }: InlineFiles,

@@ -1,4 +1,7 @@
-/** The first stages of the loader: which variables apply, which files make up the project, and where its directory is. */
+/**
+ * The first stages of loading Compose files: which variables apply, which files make up the project, and where its directory is.
+ * `dialect` selects the rules of `docker compose` or of `docker stack deploy` (Swarm).
+ */
 
 import { delimiter } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
@@ -36,7 +39,7 @@ export interface ProjectSettings {
   readonly files: readonly string[]
   /** Absolute; relative paths start here. */
   readonly dir: string
-  /** The shell's variables, over those of `--env-file`. */
+  /** The shell's variables, which override those of `--env-file`. */
   readonly env: Environment
   /** The `.env` files for the variables that `env` lacks. The first wins. */
   readonly dotEnvs: readonly string[]

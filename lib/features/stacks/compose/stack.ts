@@ -1,3 +1,7 @@
+/**
+ * The top level of the Compose file parser. Turns the texts of a stack's files into service specs, builds, secrets, configs and
+ * networks, and collects errors and warnings. It performs no I/O.
+ */
 import { homeIn } from '../../../base/paths.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -58,7 +62,7 @@ export interface ParsedStack {
   /** Names in the cluster of services whose profiles are not active. */
   readonly leftOut: readonly string[]
   readonly diagnostics: Diagnostics
-  /** Finds the file of a note's line. */
+  /** Maps the line number of an error or warning to its file. */
   readonly lines: LineIndex
 }
 
@@ -181,6 +185,10 @@ interface StackContext
     Pick<ParseContext, 'dialect' | 'variables' | 'contents'>,
     Pick<FileContext, 'home' | 'inlineFiles' | 'drivers' | 'containers'> {}
 
+/**
+ * The networks to create: those that a service uses. `brought` is the definition of a network that the stack creates itself, and
+ * is undefined for an external one.
+ */
 function networksUsed(services: readonly ServiceSpec[], { stack, networks }: FileContext): readonly StackNetwork[] {
   const used = new Set(services.flatMap(({ task }) => task.networks ?? []))
   const ofContainers = new Set(services.flatMap(({ task }) => (isContainer(task) ? (task.networks ?? []) : [])))

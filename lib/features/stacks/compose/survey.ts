@@ -1,4 +1,7 @@
-/** Reads a stack for an export: with its configs, without the files of its secrets, and with what no spec holds. */
+/**
+ * Loads a stack for export to another format. Besides the specs, it returns the contents of configs and details that specs omit,
+ * such as `expose` and where each secret comes from. The files of secrets are not read.
+ */
 
 import type { PayloadKind } from '../../../model/data/payload.js'
 import type { StackOutline, StackPath } from '../../../model/stacks/loaded-stack.js'
@@ -19,9 +22,9 @@ export interface StackSurvey {
   readonly stack: StackOutline
   readonly paths: readonly StackPath[]
   readonly configs: ReadonlyMap<string, Uint8Array>
-  /** Data that stands in the stack file has no origin. */
+  /** The file or variable that each secret and config comes from. Inline data has no entry. */
   readonly origins: Readonly<Record<PayloadKind, ReadonlyMap<string, Origin>>>
-  /** The values of the secrets that come from variables or stand in the stack file. */
+  /** The values of the secrets that come from variables or are inline in the stack file. */
   readonly secretTexts: readonly string[]
   /** The entries of `expose`, by service. */
   readonly exposed: ReadonlyMap<string, readonly string[]>
@@ -29,7 +32,10 @@ export interface StackSurvey {
   locationOf(service: string, path: string): Omit<Note, 'why'>
 }
 
-/** Keys that an export names, but that no error of a spec does. The first that the service has applies. */
+/**
+ * Maps spec paths to Compose keys, for paths that an export reports but spec validation does not. The first key that the service
+ * has is used.
+ */
 const keysOfPath: Readonly<Record<string, readonly string[]>> = {
   restart: ['deploy.restart_policy', 'restart'],
   mode: ['deploy.mode'],

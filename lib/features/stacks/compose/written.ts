@@ -1,4 +1,7 @@
-/** Collects what Compose mode needs to know about a file, and no spec records. Pure. */
+/**
+ * Collects facts about how a Compose file was written that service specs do not record, such as `container_name` and which bind
+ * mounts use the short syntax. Compose mode, which gives a stack Docker Compose's defaults instead of Swarm's, needs them.
+ */
 
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'

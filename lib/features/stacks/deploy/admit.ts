@@ -1,4 +1,8 @@
-/** Asks whether a stack's namespace admits a deploy, before any of it is written. */
+/**
+ * Namespace checks for a deploy, run from the client. Before anything is written, it asks the cluster whether the namespace's
+ * isolation rules and quotas allow the whole change, and maps violations to lines of the stack files. It also turns writable
+ * project directories into volumes, since a namespace has no directories on the nodes.
+ */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { basename, dirname, relative } from '../../../base/paths.js'
@@ -25,7 +29,10 @@ interface Writes extends Pick<Stack, 'networks'> {
   readonly configs: PayloadPlan
 }
 
-/** Undefined in `default`. An access key implies its namespace, so only the cluster's objects tell. */
+/**
+ * Returns undefined for the `default` namespace. An access key implies its namespace, so the client learns it from the objects
+ * that the cluster returns.
+ */
 export async function namespaceOfDeploy(flow: Workflow, current: readonly InNamespace[]): Promise<string | undefined> {
   return (current[0] ?? (await flow.cluster.networks.list({}, flow.call)).items[0])?.namespace
 }
@@ -52,7 +59,10 @@ export async function admitDeploy(flow: Workflow, namespace: string | undefined,
     )
 }
 
-/** A file without containers runs `build` with `command` as a process. A tenant needs no rights for the container that was meant. */
+/**
+ * In a file without containers, `build` with `command` runs as a host process, which needs a permission. The advice points to a
+ * container, which needs none.
+ */
 function adviceOn(
   { kind, name, path, why }: ClosedSetting,
   { stack }: Writes,
@@ -65,7 +75,7 @@ function adviceOn(
     : why
 }
 
-/** Only the hosts and ports of other namespaces bind `default`. */
+/** The only restriction on `default` is that it may not use the host names and ports of other namespaces. */
 async function problemsInDefault(flow: Workflow, writes: Writes): Promise<readonly ClosedSetting[]> {
   const services = serviceChangesOf(writes).services.filter(({ ports, routes }) => ports?.length || routes?.length)
   if (services.length === 0) return []
@@ -97,7 +107,10 @@ async function problemsInNamespace(flow: Workflow, writes: Writes): Promise<read
   })
 }
 
-/** Only the user can give up the values of the last good release, those that the files have dropped, or any earlier value below level 6. */
+/**
+ * A hint for a quota error: older values of secrets and configs count too. Only the user can delete those of the last good
+ * release, those that the files have dropped, or any older value below feature level 6.
+ */
 function earlierValues(kind: PayloadKind, { unused, outdated }: PayloadPlan): string {
   const [oldest] = unused
   if (oldest === undefined) return outdated.length === 0 ? '' : `; a new value counts in addition to the ${kind} that it replaces`
@@ -106,8 +119,8 @@ function earlierValues(kind: PayloadKind, { unused, outdated }: PayloadPlan): st
 }
 
 /**
- * A namespace has no directories on the nodes. A writable directory below the stack's own, such as `./data`, becomes a volume,
- * also for the services that only read it. That does not depend on `host-paths`, so opening the group moves no data.
+ * A namespace has no directories on the nodes, so a writable directory inside the project, such as `./data`, becomes a volume,
+ * even for the services that only read it. This ignores the `host-paths` permission, so granting that later moves no data.
  * @param isHostFolder True for a folder that Compose mode mounts, or has left data in.
  */
 export function withDataInVolumes(

@@ -1,4 +1,8 @@
-/** Gives a stack its mode and its mounts. `../mode` decides; this file asks the cluster, and tells the user. */
+/**
+ * Applies a stack's mode during a deploy, and settles its mounts. Swarm mode uses Swarm's defaults. Compose mode uses Docker
+ * Compose's, and keeps the stack on one node. The rules are in `../mode`; the code here queries the cluster for them, and
+ * produces remarks (notes and warnings) for the user.
+ */
 
 import { existsSync } from 'node:fs'
 import { dirname, isAbsolute } from 'node:path'
@@ -45,7 +49,7 @@ export interface AppliedMode {
   /** Its services have their final mounts. */
   readonly files: StackFiles
   readonly differences: readonly ComposeDifference[]
-  /** A deploy may be prepared several times, and makes these remarks once. */
+  /** Returned instead of emitted, because a deploy may be prepared several times but must show them only once. */
   readonly remarks: readonly Remark[]
 }
 
@@ -139,7 +143,10 @@ function translated(inputStack: Stack, context: ModeContext) {
   return { stack, retained, sent, isOnNode }
 }
 
-/** A text cannot reach the project directory on the node, unless its caller names that directory. */
+/**
+ * A stack that is passed as a string has no project directory unless the caller sets `dir`. Rejects it if its services would lose
+ * the folders that they now write on the node.
+ */
 function rejectTextOverFolders({ name: stack, paths = [] }: Stack, { running }: ModeContext): void {
   const lines = paths.flatMap(({ service, target, path, name }) =>
     running

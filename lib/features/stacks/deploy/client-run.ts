@@ -1,4 +1,8 @@
-/** Executes a release in the client: below feature level 7, and for a deploy that changes nothing and so opens no release. */
+/**
+ * Executes the steps of a release (one deploy of a stack) in the client, instead of on the leader. This is used below feature
+ * level 7, and for a deploy that changes nothing and so records no release. After a failure it runs the planner's restoring
+ * steps, and then rethrows the first error.
+ */
 
 import type { Workflow } from '../../../control/client/workflow.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
@@ -27,7 +31,7 @@ export async function runInClient(
       for (const service of services.unchanged) if (!outcomes.has(service.name) && !service.stopped) outcomes.add(service)
     try {
       const name = step.type === 'write' ? step.name : undefined
-      // Another deploy of the same files may have ended their reservation meanwhile.
+      // Make sure that the uploads still exist: another deploy of the same files may have ended their reservation.
       await sendFiles(
         flow,
         files.uploads.filter(({ service }) => service === name),

@@ -1,4 +1,7 @@
-/** What a deploy has done so far. Its result is made from this record, also after a failure. */
+/**
+ * Tracks in the client what a deploy has done so far, and emits progress events. The `DeployResult` is built from this record,
+ * even after a failure.
+ */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
@@ -10,14 +13,14 @@ import type { GoalOutcome } from '../../../protocol/contract/waiting.js'
 import type { OpenRelease } from '../run/open-release.js'
 import { warningsSoFar } from './warnings.js'
 
-/** A follower of another client's release does not know the services of its files. */
+/** `services` is absent when following another client's deploy, because its files are unknown. */
 type Files = Pick<Stack, 'name' | 'notHonoured' | 'warnings'> & Partial<Pick<Stack, 'services'>>
 
 export class DeployRecord {
   readonly outcomes: ServiceOutcomes
   readonly release: Pick<OpenRelease, 'number'>
   unchanged: readonly string[] = []
-  /** The leader has the release, and goes on with it whatever happens to this client. */
+  /** True once the leader has accepted the release. It then continues whatever happens to this client. */
   isSubmitted = false
   readonly recreated: string[] = []
   /** The number of unchanged services that stay stopped, and so are not waited for. */
@@ -52,7 +55,7 @@ export class DeployRecord {
     return this.#changes.size === 0
   }
 
-  /** Records that the opposite write has taken back the creation or the removal of a service. */
+  /** Records that the creation or removal of a service has been undone. */
   takeBack(action: 'create' | 'remove', name: string): void {
     if (!this.#changes.delete(`service ${action} ${name}`)) return
     this.#flow.emit({ type: 'change', kind: 'service', action: action === 'create' ? 'remove' : 'create', name })

@@ -1,4 +1,11 @@
-/** `stacks.deploy`: compares a stack with what the cluster has, and carries out the difference. */
+/**
+ * Implements `stacks.deploy` in the client. It loads the files, compares them with the cluster, builds images, uploads files, and
+ * creates networks, secrets and configs. It then submits the service changes to the leader as a release (one entry in the stack's
+ * history), so that they continue if the client dies. Below feature level 7 the client applies them itself.
+ *
+ * Concurrent deploys of a stack are ordered by `place`, a sequence number taken at the start. Once a later deploy has written, it
+ * has "overtaken" the earlier ones, which fail. If an earlier deploy writes first, the later one compares its files again.
+ */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
@@ -53,7 +60,7 @@ export async function deployStack(deps: ClientDeps, source: StackSource, o: Depl
   ])
   const options = checkDeployOptions(flow, o)
   const place = takePlaceInLine(flow)
-  // A mistake in the files is reported first, and without a wait for the cluster.
+  // Await this after loading, so that errors in the files are reported first, without waiting for the cluster.
   place.catch(() => undefined)
   return await deployLoaded(flow, await loadSource(flow, source, { enable: options.services, mode: options.mode }), {
     ...options,
@@ -118,7 +125,7 @@ export async function deployLoaded(
   if (o.allowEmpty) await acceptEmptyData(flow, prepared.idle, flow.call)
   if (await discardContainers(flow, prepared.discarded, prepared.starts))
     prepared = { ...(await prepareAgain()), recreated: prepared.recreated }
-  // A release that only starts services would become the target of the next rollback.
+  // Start the services directly. A release that only started services would become the target of the next rollback.
   if (prepared.starts.length > 0 && !diffOf(prepared).hasChanges && target?.isNewest !== false) {
     // A deploy retries a cancelled migration. It does so first, or the services that await it would fail at their start.
     for (const { id } of prepared.starts.filter(({ cancelled }) => cancelled)) await flow.cluster.services.restart(id, flow.call)
@@ -129,14 +136,17 @@ export async function deployLoaded(
     const outcome = await attemptDeploy(flow, prepared, { ...o, built: builds.map(({ service }) => service) }, target)
     if ('result' in outcome) return outcome.result
     if (attempt === beginAttemptsMax) throw outcome.conflict
-    // What was confirmed, and the choice of a rollback's target, hold only for the state that was read.
+    // The user's confirmation and the choice of a rollback's target are valid only for the state that was read.
     const expected = !isConfirmed && target === undefined ? ifVersion : versionOf(prepared)
     prepared = await prepareAgain()
     rejectChangedStack(prepared, expected)
   }
 }
 
-/** Builds and uploads can take minutes, during which a new stack has nothing that `stacks.remove` could find. */
+/**
+ * Registers a new stack before its builds and uploads. They can take minutes, during which `stacks.remove` would otherwise not
+ * find the stack.
+ */
 async function announceNewStack(
   flow: Workflow,
   { stack, services, files }: PreparedDeploy,
@@ -169,7 +179,7 @@ async function attemptDeploy(
     await carryOut(flow, prepared, { record, release }, o).finally(() => release.warn(record.result().warnings))
     return { result: record.result() }
   } catch (cause) {
-    // Another deploy's write shows in many ways, such as a service that is gone.
+    // A concurrent deploy can cause many different errors, such as a missing service, so ask the cluster whether there was one.
     const conflict = isSkeinError(cause, 'ERR_SKEIN_ABORTED') ? undefined : await release.conflict()
     const error = conflict ?? record.errorFor(cause)
     await release.fail(isOutdated(conflict) ? conflict : cause)
@@ -217,7 +227,10 @@ function rejectChangedStack(prepared: PreparedDeploy, expected: number | undefin
   throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected, current: { id: prepared.stack.name, version } })
 }
 
-/** Runs before the first write, so that a volume that is on several nodes stops the whole deploy. */
+/**
+ * Reserves the services' volumes before the first write, so that a volume that exists on several nodes fails the deploy before
+ * anything changes.
+ */
 async function reserveData(flow: Workflow, specs: readonly ServiceSpec[], call: Call): Promise<void> {
   const mounting = specs.filter(({ task }) => task.mounts?.some(({ type }) => type !== 'tmpfs'))
   if (mounting.length === 0) return
@@ -239,7 +252,7 @@ async function carryOut(
   const work = { intent: intentOf(prepared.stack.services, prepared.services, o), release, record }
   try {
     if (release.ticket !== undefined && (await leaderRunsReleases(flow))) {
-      // Another deploy of the same files may have ended their reservation meanwhile.
+      // Make sure that the uploads still exist: another deploy of the same files may have ended their reservation.
       await sendFiles(flow, prepared.files.uploads)
       const built = prepared.stack.services.filter(({ name }) => o.built?.includes(name))
       await runOnLeader(
@@ -259,7 +272,8 @@ async function carryOut(
     await warnOfImageVolumes(flow, record.outcomes.services).catch(() => undefined)
   }
   const { hasChanges } = diffOf(prepared)
-  // An unchanged selection says nothing about the services that an earlier deploy is about to change.
+  // A deploy without changes still overtakes earlier ones. A partial deploy must not, because they may be about to change other
+  // services.
   if (!hasChanges && !prepared.isPartial) await release.succeedUnchanged()
   // Only the cluster knows whether the version of a stopped service has ever worked.
   await release.finish(record.result().converged && record.stoppedCount === 0)
@@ -278,6 +292,7 @@ async function carryOut(
   for (const service of services) record.addresses.set(service.name, await addressesOf(flow, service))
 }
 
+/** Creates the stack's networks, secrets and configs, and updates the labels of existing secrets and configs. */
 async function writeDefinitions(
   flow: Workflow,
   prepared: PreparedDeploy,
@@ -285,8 +300,9 @@ async function writeDefinitions(
   release: OpenRelease,
 ): Promise<void> {
   const { cluster } = flow
-  // An overtaken release cannot restart a service that it has stopped. Only the submission inherits that obligation, so nothing
-  // before it may overtake: this client could die, or its submission could be rejected.
+  // An overtaken release cannot restart a service that it has stopped. This deploy inherits that obligation only when it is
+  // submitted, which may never happen: the client could die, or be rejected. Until then it writes with `release.aside`, which
+  // overtakes no other deploy.
   const overtakesLater = prepared.hasStoppedService && (await leaderRunsReleases(flow))
   const claim = async (): Promise<Call> => {
     const call = await release.claim()

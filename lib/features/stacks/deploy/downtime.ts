@@ -1,4 +1,7 @@
-/** Names the sites that an update interrupts although their file does not ask for that. Pure. */
+/**
+ * Tells the user when updates will interrupt a website: a service with routes, one replica and a writable volume is stopped
+ * before its replacement starts, unless the file sets an update order.
+ */
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { holdsVolumeOrHostPort } from '../../../model/tasks/update-order.js'

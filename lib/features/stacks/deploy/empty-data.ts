@@ -8,7 +8,8 @@ import type { Call } from '../../../protocol/contract/call.js'
 import type { SpareCopy } from '../../../protocol/contract/data/transfers.js'
 
 /**
- * Upgrades and resets often delete or move a directory between `down` and `up`.
+ * Lets services start even if their volume or directory has lost its data, and warns of each case. Upgrades and resets often
+ * delete or move a directory between `down` and `up`.
  * @param idle The specs of services that a user has stopped or removed.
  */
 export async function acceptEmptyData(flow: Workflow, idle: readonly ServiceSpec[], call: Call): Promise<void> {
@@ -22,7 +23,10 @@ export async function acceptEmptyData(flow: Workflow, idle: readonly ServiceSpec
     )
 }
 
-/** A service that is created again does not get the volumes that skein made for its namesake, and those expire. */
+/**
+ * When a service is removed, the volumes that skein created for it are retired: kept until they expire. A new service of the same
+ * name does not get them, so the warning says how to restore them.
+ */
 export async function retiredDataWarnings(
   flow: Workflow,
   created: readonly ServiceSpec[],

@@ -8,8 +8,8 @@ import { defaultNetwork } from '../../../model/traffic/network.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 
 /**
- * An external volume is the namespace's own if the namespace has one of that name, and otherwise the engine's. A service that
- * mounts the engine's volume already stays with it. In `default` both are the same, and the specs do not change.
+ * An external volume means the namespace's volume of that name if there is one, and otherwise the Docker engine's. A service that
+ * already mounts the engine's volume keeps it. In `default` both are the same, and the specs do not change.
  */
 export async function withExternalVolumes(
   { cluster, call }: Workflow,

@@ -1,4 +1,7 @@
-/** `stacks.follow`: the progress and the result of a release that any client has started. */
+/**
+ * Implements `stacks.follow` in the client. It attaches to a release (one deploy of a stack) that any client has started, and
+ * reports its progress and result as `stacks.deploy` would.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -16,7 +19,7 @@ import { revivedError } from '../run/stored-error.js'
 import { DeployRecord } from './deploy-record.js'
 import { ReleaseFollower } from './follower.js'
 
-/** The leader records that a version is proven a moment after a client can see it. */
+/** How long to wait for the leader to record that the new versions work. A client can see that slightly earlier. */
 const proofLagMs = 3_000
 const pollMs = 100
 
@@ -58,7 +61,7 @@ export async function followRelease(
     const last = await follower.follow({ wait, showsProofs: first.isNewest })
     repeatWarnings(flow, last)
     for (const { kind, action, name } of last.changes) if (kind !== 'service' || !last.run) record.add(kind, action, name)
-    // The services say nothing about a release that another has replaced.
+    // The current state of the services is irrelevant to a release that has since been replaced.
     const isLive = last.isNewest && last.run !== undefined && first.outcome !== 'succeeded'
     if (isLive) await awaitResult(flow, follower, { stack, wait }, last)
     else if (last.outcome !== 'succeeded') throw errorOfOutcome(stack, last)
@@ -79,7 +82,10 @@ function repeatWarnings(flow: Workflow, { warnings = [] }: ReleaseReading): void
   for (const { about, why } of warnings) if (about !== undefined) flow.warn(about as Remark['about'], why)
 }
 
-/** Watching the services gives the progress and the fuller error. The result is the cluster's, so that the history agrees. */
+/**
+ * Watches the services for progress and a detailed error. The result comes from the cluster, so that it matches the stack's
+ * history.
+ */
 async function awaitResult(
   flow: Workflow,
   follower: ReleaseFollower,

@@ -1,4 +1,8 @@
-/** Follows a release that the leader executes. */
+/**
+ * Polls, from the client, a release (one deploy of a stack) that the leader executes, and turns its steps into progress events. A
+ * "proof" is a step in which the leader waits for services to work or for a migration to finish, and a "verdict" is its result
+ * for one service. "Follower" here has nothing to do with Raft.
+ */
 
 import { abortable } from '../../../base/async/abort.js'
 import { isOneOf, SkeinError } from '../../../base/errors.js'
@@ -19,7 +23,7 @@ import { isProof, type ReportedRun, RunReport } from './run-report.js'
 /** A follower without a deadline gives up after this long without a leader. */
 const noLeaderTimeoutMs = 60_000
 const retryMs = 250
-/** The leader enforces the same deadline, and its error says more. This is how long the follower waits for that error. */
+/** The leader enforces the same deadline with a more detailed error, so the client waits this much longer for that error. */
 const resultGraceMs = 500
 /** An aborted caller waits this long for the cancellation, unless a stopped service must start again. */
 const cancelWithinMs = 800
@@ -43,7 +47,8 @@ export class ReleaseFollower {
   }
 
   /**
-   * Resolves when the leader has finished. Without `wait`, also at a wait that an inherited takeover or a moved volume has added.
+   * Resolves when the leader has finished. Without `wait`, it also resolves at a wait step that was added for a moved volume, or
+   * for a service replacement that an earlier release left unfinished.
    * @throws {SkeinError} the error of the release; ERR_SKEIN_ABORTED, ERR_SKEIN_NOT_CONVERGED
    */
   async follow({
@@ -136,7 +141,7 @@ export class ReleaseFollower {
       })
   }
 
-  /** The progress comes from this client's own watch. The verdicts are the leader's, because only those have consequences. */
+  /** Yields progress from this client's own watch, and then the leader's verdicts, since those decide how the release continues. */
   async *#verdicts(goals: readonly Goal[], at: number): AsyncGenerator<Followed> {
     const { cluster, call } = this.#flow
     const stop = new AbortController()
@@ -178,7 +183,7 @@ export class ReleaseFollower {
     return reading
   }
 
-  /** Outlasts elections and a lost quorum. */
+  /** Reads the release's state, retrying through elections and a loss of quorum. */
   async #read(): Promise<ReleaseReading> {
     const flow = this.#flow
     const { clock, call } = flow
@@ -207,7 +212,10 @@ export class ReleaseFollower {
   }
 }
 
-/** A later wait shows the migration together with the other services. */
+/**
+ * True for a migration step that has already succeeded. It need not be shown, because a later wait lists the migration with the
+ * other services.
+ */
 function hasPassed({ steps, results, failure }: ReportedRun, at: number): boolean {
   return isMigrationStep(steps[at]) && at < results.length && failure?.at !== at
 }

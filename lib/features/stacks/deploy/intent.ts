@@ -1,4 +1,8 @@
-/** Turns the difference between the files and the cluster into the planner's input. Pure. */
+/**
+ * Turns the diff between a stack's files and the cluster into an "intent": one action for each service, from which
+ * `ReleasePlanner` derives the steps of the deploy. The actions are `write` (create or update), `keep` (unchanged), `retry`
+ * (unchanged, but failing or to be started), `leave` (stays stopped) and `prune`.
+ */
 
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import { resolveDependency } from '../../../model/spec/order.js'
@@ -44,13 +48,16 @@ export function intentOf(
 /** A deploy also retries unchanged services that have failed. */
 function needsRetry({ running, desired, rollout }: Service, { create, update }: DeployPlan<Service>): boolean {
   if (rollout?.phase !== 'paused') return running < desired || rollout?.phase === 'rolled-back'
-  // A deploy that changes only labels or replicas resumes no rollout, also not that of another service.
+  // A deploy that changes only labels or replica counts resumes no paused rollout, not even that of another service.
   return (
     create.length > 0 || update.length === 0 || !update.every(({ current, spec }) => isScaledOrRelabelled(current.spec, spec))
   )
 }
 
-/** A process gets SKEIN_SVC_ variables only for services that exist. A new service waits for new dependencies by itself. */
+/**
+ * Moves new services with ports to the front, because a process task gets SKEIN_SVC_ variables only for services that already
+ * exist. They still wait for any new dependencies before they start.
+ */
 function serversFirst(specs: readonly ServiceSpec[], { create, update }: DeployPlan<Service>): readonly ServiceSpec[] {
   if (specs.every(({ task }) => isContainer(task))) return specs
   const updated = new Set(update.map(({ spec }) => spec.name))

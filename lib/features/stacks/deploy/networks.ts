@@ -1,4 +1,7 @@
-/** Finds the networks that a deploy must create. */
+/**
+ * Finds the networks that a deploy must create, and checks that the external ones exist. On a "routed" network, containers' own
+ * addresses are reachable across nodes.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
@@ -19,8 +22,8 @@ interface NetworkPlan {
 }
 
 /**
- * An external network that only an engine has gets a record that points to it. Other stacks may use that record, so it belongs
- * to none.
+ * An external network that exists only in Docker gets a cluster network that points to it. Other stacks may use that network too,
+ * so it belongs to no stack.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND if an external network is missing, ERR_SKEIN_PRECONDITION
  */
 export async function networksToMake(

@@ -1,4 +1,10 @@
-/** Decides which mounted paths of a stack travel, before any of them is read. Pure. */
+/**
+ * Decides whether each bind-mounted project path of a stack, such as `./conf`, is uploaded from the client ("sent") or stays a
+ * path on the node. No file is read here.
+ *
+ * Tasks that write to an uploaded path get a writable "copy" on their node. A path is "bound" if the cluster has recorded which
+ * node has its data.
+ */
 
 import { relative, sep } from 'node:path'
 import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from '../../../model/data/files.js'
@@ -13,14 +19,14 @@ export interface PathUse extends StackPath {
   readonly mount: BindMount
 }
 
-/** The mounts of one path. They travel or stay together, so that all of them show the same data. */
+/** All mounts of one path. Either all or none of them use the upload, so that they show the same data. */
 export interface PathGroup extends Pick<StackPath, 'path' | 'name' | 'files'> {
   readonly uses: readonly PathUse[]
   readonly send: boolean | undefined
   readonly isWritten: boolean
   /** The name of the copy that tasks would write. */
   readonly copy: string
-  /** The volume that a namespace gets for the path if it does not travel. */
+  /** The volume that replaces the path in a namespace if it is not uploaded. */
   readonly volume: string
   /** The name as the file has it, such as `./conf`. */
   readonly source: string
@@ -40,7 +46,10 @@ export type UploadDecision =
   /** The path is part of this writable path, and shows whatever that shows. */
   | { readonly type: 'inside'; readonly outer: string }
 
-/** Outer paths come first. A read-only mount may decline by itself if no task writes the path. */
+/**
+ * Groups the mounts by path, with parent directories first. A read-only mount can opt out of the upload on its own if no task
+ * writes the path.
+ */
 export function groupsOf(stack: string, paths: readonly StackPath[], specs: readonly ServiceSpec[]): readonly PathGroup[] {
   const byName = new Map(specs.map((spec) => [spec.name, spec]))
   const byPath = new Map<string, PathUse[]>()
@@ -83,7 +92,10 @@ export function routeOf(group: PathGroup, around: UploadContext): UploadDecision
   return send === undefined && isNodes ? { type: 'stay', why: 'shared' } : { type: 'send' }
 }
 
-/** A binding counts too, because the data of a removed stack is still on its node. */
+/**
+ * Whether the path's data is already on a node, other than as an upload. A binding counts too, because a removed stack leaves its
+ * data on its node.
+ */
 export function isOnNode(group: PathGroup, around: UploadContext): boolean {
   const { path } = group
   const { running, bound } = around
@@ -112,7 +124,10 @@ export function otherCheckoutsOf(group: PathGroup, around: UploadContext): reado
   return paths.includes(group.path) ? [] : paths
 }
 
-/** The nodes' paths that end like this one, and that its services mount at the same place, or else have left behind. */
+/**
+ * The paths on the nodes that end with this relative path, and that its services mount at the same target. If they mount nothing
+ * there, their former bound paths are used.
+ */
 function pathsInUse(group: PathGroup, around: UploadContext): readonly string[] {
   const { uses } = group
   const { running, bound } = around
@@ -136,7 +151,7 @@ function mountsOf(specs: readonly ServiceSpec[]): readonly Mount[] {
   return specs.flatMap(({ task }) => task.mounts ?? [])
 }
 
-/** The mount under which the cluster's services have the path as sent files. One with a copy comes first. */
+/** The mount through which deployed services already use an upload of this path. Prefers a mount with a writable copy. */
 export function sentBefore({ copy, source, uses }: PathGroup, running: readonly ServiceSpec[]): FilesMount | undefined {
   const sent = running.flatMap(({ name, task }) =>
     (task.mounts ?? []).flatMap((mount) => (mount.type === 'files' ? [{ name, mount }] : [])),

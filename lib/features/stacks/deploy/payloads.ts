@@ -1,4 +1,7 @@
-/** The secrets and configs of a deploy. */
+/**
+ * Plans and cleans up the secrets and configs ("payloads") of a deploy. When the data of one changes, the deploy stores it under
+ * a new name, as a new "generation". Older generations are kept for as long as a rollback may need them.
+ */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
@@ -23,7 +26,7 @@ export interface PayloadPlan extends Pick<ConfigPlan<Stored>, 'create' | 'relabe
   readonly outdated: readonly Stored[]
   /** What no service uses now: the other generations, oldest first for each name, and then what the files no longer name. */
   readonly unused: readonly string[]
-  /** About services outside the stack that stay with an outdated generation. */
+  /** Warnings about services outside the stack that still use an outdated generation. */
   readonly warnings: readonly string[]
 }
 

@@ -1,4 +1,8 @@
-/** Works out what a deploy will do. Writes nothing, and refuses early what would stop the deploy halfway. */
+/**
+ * Works out, in the client, everything that a deploy will do: the final specs, their diff against the cluster, and the networks,
+ * secrets, configs and uploads that they need. It writes nothing, and rejects up front what would fail the deploy halfway.
+ * `memory` is what the cluster retains about the stack between deploys, such as its images and removed services.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
@@ -64,11 +68,11 @@ export interface PreparedDeploy extends AppliedMode {
   readonly namespace: string | undefined
   /** Warnings about volumes that another stack defines too, or that an orphaned service still writes. */
   readonly sharedVolumes: readonly string[]
-  /** An earlier release has stopped a service for its successor. */
+  /** An earlier deploy has stopped a service to make way for its replacement. */
   readonly hasStoppedService: boolean
   /** Only some of the files' services are in `stack`. */
   readonly isPartial: boolean
-  /** One of the others is not deployed. */
+  /** In a partial deploy, one of the unselected services does not exist in the cluster. */
   readonly lacksServices: boolean
   /** The services whose tasks are replaced although their spec does not ask for that. */
   readonly recreated: readonly string[]
@@ -198,7 +202,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   }
 }
 
-/** A server that exits with 0 by mistake looks the same, so the deploy says what it assumes. */
+/** Notes which services are treated as periodic, because a server that exits with 0 by mistake would look the same. */
 function periodicNotes({ create, update }: DeployPlan<Service>): readonly Remark[] {
   const specs = [...create, ...update.flatMap(({ current, spec }) => (isPeriodic(current.spec) ? [] : spec))]
   const names = specs.filter(isPeriodic).map(({ name }) => name)
@@ -220,7 +224,10 @@ function rejectImpossible({ taken: [taken], create, update }: DeployPlan<Service
   for (const { current, spec } of update) newServiceSpec(spec, current.spec)
 }
 
-/** During an upgrade, a stack file of an earlier release deploys as it did: without the keys that the release ignored. */
+/**
+ * Fits the specs to the cluster's feature level. During an upgrade, a file written for an earlier version of skein deploys as it
+ * did then, without the keys that that version ignored.
+ */
 async function withinLevel(
   flow: Workflow,
   { routedByLabels }: Stack,
@@ -271,8 +278,8 @@ async function withinLevel(
 }
 
 /**
- * Release 0.4.0 made routes without options of Traefik's labels, and no routes for a service with a guard. Release 0.5.0 made no
- * routes for a service with a rate limit, and refused a deploy that would lose a route that way.
+ * Reproduces how older versions converted Traefik labels. skein 0.4.0 made routes without options, and none for a service with an
+ * access rule. skein 0.5.0 made none for a service with a rate limit, and rejected a deploy that would lose a route that way.
  */
 function withoutRouteOptions(
   inputSpec: ServiceSpec,

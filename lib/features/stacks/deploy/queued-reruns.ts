@@ -1,10 +1,13 @@
-/** A rollback does not stop a running migration. Its rerun waits for that migration, and the rollback waits only for a while. */
+/**
+ * A stack rollback reruns migration jobs, but does not stop a migration that is still running, so the rerun is queued behind it.
+ * The client waits a limited time for such reruns to begin, and then only warns.
+ */
 
 import { pause } from '../../../base/pause.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 
-/** As long as any other wait without progress. */
+/** The same limit as for other waits that make no progress. */
 const progressTimeoutMs = 60_000
 const pollMs = 250
 
@@ -22,7 +25,7 @@ export async function awaitPreviousRuns(flow: Workflow, services: readonly Servi
   while (queued.length > 0 && clock.now() < endMs) {
     await pause(clock, pollMs, flow.call.signal)
     flow.throwIfAborted()
-    // A failed reading counts as unchanged, because the wait outlasts an election.
+    // Treat a failed read as no change, so that the wait survives a leader election.
     queued = (await Promise.all(queued.map((each) => cluster.services.get(each.id, flow.call).catch(() => each)))).filter(
       isQueued,
     )

@@ -1,4 +1,7 @@
-/** Asks the cluster what the decisions in `../mode` need. */
+/**
+ * Queries the cluster for what a deploy needs to apply Compose or Swarm mode (see `../mode`): the nodes, which of them is the
+ * caller's own machine, and which volumes, paths and Docker networks each has.
+ */
 
 import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
@@ -39,7 +42,8 @@ export async function readHosts(
   const { items: surveys } = (await isBelowLevel(flow, composeModeLevel))
     ? { items: [] }
     : await flow.calls.call('stacks.survey', request, flow.call, { name: flow.name }).catch(noneIfOlder)
-  // The peer's user may not be allowed to look into the project. The paths of a text never reach this disk.
+  // Check the local disk too, because the peer's user may lack access to the project. Paths with `files` belong to a stack that
+  // was passed as a string, and are never looked up on disk.
   const seen = sources.filter(
     (source) => isPath(source) && paths?.some(({ path, files }) => path === source && files === undefined) && existsSync(source),
   )
@@ -57,7 +61,10 @@ export async function readHosts(
   })
 }
 
-/** A new cluster raises its level by itself, and a write waits for that. */
+/**
+ * Whether the cluster's feature level is too low, and will stay so. A new cluster raises its level automatically, and writes wait
+ * for that.
+ */
 export async function isBelowLevel({ cluster, call }: Workflow, needed: number): Promise<boolean> {
   const { level = 1 } = await cluster.clusterStatus(call)
   if (level >= needed) return false

@@ -1,4 +1,7 @@
-/** Decides which unchanged services get new tasks, and which anonymous volumes the next tasks get. */
+/**
+ * Implements the deploy options `recreate` and `anonymousVolumes`. In Compose mode, a new task can reuse the previous task's
+ * container, so recreating a service must discard its containers as well as restart it.
+ */
 
 import { randomBytes } from 'node:crypto'
 import type { Workflow } from '../../../control/client/workflow.js'
@@ -14,7 +17,11 @@ import type { StackMemory } from '../../../protocol/contract/data/stack-memory.j
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { PlanOptions } from '../../../protocol/contract/stacks.js'
 
-/** @param current The service as it is, unless it is new. */
+/**
+ * Makes the next tasks of a service in Compose mode keep or renew their anonymous volumes. The "template" identifies the set of
+ * volumes, so a random one gives fresh volumes.
+ * @param current The deployed spec, or undefined for a new service.
+ */
 export function withAnonymousVolumes(
   spec: ServiceSpec,
   current: ServiceSpec | undefined,
@@ -30,7 +37,10 @@ export function withAnonymousVolumes(
   return keeps ? withCarriedTemplate(spec, template) : spec
 }
 
-/** The named services whose tasks the deploy itself leaves running, each after its dependencies. A schedule has no such tasks. */
+/**
+ * The named services that need a restart because the deploy would not replace their tasks, in dependency order. Stopped services
+ * and scheduled jobs are skipped.
+ */
 export function toRecreate(
   specs: readonly ServiceSpec[],
   named: readonly string[],
@@ -54,8 +64,8 @@ export function toDiscard(
 }
 
 /**
- * Comes before the deploy waits for any service, because a service may be failing for its container's files. Resolves with true if
- * a service has got a new version.
+ * Call this before the deploy waits for any service, because the files in its old container may be what makes a service fail.
+ * Resolves with true if a service was restarted, which gives it a new version.
  */
 export async function discardContainers(
   flow: Workflow,
@@ -71,7 +81,10 @@ export async function discardContainers(
   return failing.length > 0
 }
 
-/** A failing service has got a new container since `discardContainers`, and a restart alone would start that one again. */
+/**
+ * Discards the service's containers again, and restarts it. A failing service has created a new container since
+ * `discardContainers`, and a restart alone would reuse that.
+ */
 export async function recreateService(
   flow: Workflow,
   service: string,

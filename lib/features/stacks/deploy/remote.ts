@@ -1,4 +1,7 @@
-/** Rejects a stack that needs more than its remote drivers have, with the lines of its files, before any of it is built or written. */
+/**
+ * Rejects a stack that uses features that its remote drivers do not support. A remote driver runs tasks somewhere other than on
+ * the node itself. The check runs before anything is built or written, and its errors point to lines of the stack files.
+ */
 
 import { existsSync } from 'node:fs'
 import type { Workflow } from '../../../control/client/workflow.js'
@@ -37,7 +40,10 @@ export async function rejectUnsupportedOnRemote(flow: Workflow, stack: Stack, ow
   )
 }
 
-/** A name without a slash is never pushed. The leader finds the other images that stay in the cluster. */
+/**
+ * Whether the deploy builds the image without pushing it to a registry, as it does for a name without a slash. The leader detects
+ * other images that exist only in the cluster.
+ */
 function isBuiltForSkein({ builds, services }: Stack, { task: { image } }: ServiceSpec): boolean {
   if (image === undefined || image.includes('/')) return false
   const builders = services.filter(({ task }) => task.image === image)
@@ -47,7 +53,10 @@ function isBuiltForSkein({ builds, services }: Stack, { task: { image } }: Servi
   )
 }
 
-/** The order of starts is kept. But a program often has the name of its dependency built in. */
+/**
+ * `depends_on` still orders the starts, but a program often connects to its dependency by name, which a remote driver does not
+ * resolve.
+ */
 function warnOfDependencies(flow: Workflow, { name, task, dependsOn = [] }: ServiceSpec): void {
   const used = dependsOn.map(resolveDependency).filter(({ condition }) => condition !== 'service_completed_successfully')
   if (used.length === 0) return

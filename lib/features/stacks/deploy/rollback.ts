@@ -1,4 +1,7 @@
-/** `stacks.rollback` and its plan. A rollback is a deploy that prunes, with an earlier release in place of the files. */
+/**
+ * Implements `stacks.rollback` and `stacks.planRollback` in the client. A rollback is a deploy with pruning, whose specs come
+ * from an earlier release (an entry in the stack's history) instead of from files.
+ */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
@@ -35,7 +38,7 @@ export async function rollBackStack(deps: ClientDeps, name: string, o: StackRoll
   const { rollback: earlier } =
     request === undefined ? {} : await releasesOver(flow.calls).recall({ stack: name, request }, flow.call)
   if (earlier?.isSubmitted) return await followRelease(flow, name, earlier.id, options)
-  // The release of an interrupted attempt has moved the default target.
+  // A retry reuses the target of its interrupted attempt, because that attempt added a release and so changed the default target.
   const { stack, target } = await restoredStack(flow, name, earlier?.to ?? o?.to)
   flow.note('rollout', `${name} returns to release ${target.number}`)
   return await deployLoaded(flow, stack, { ...options, ...wholly, place, request }, target)

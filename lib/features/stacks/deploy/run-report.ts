@@ -1,4 +1,8 @@
-/** Turns the finished steps of a release into the events and the result of a deploy, whoever has executed them. */
+/**
+ * Turns the finished steps of a release (one deploy of a stack) into progress events and entries of the deploy's result. It runs
+ * in the client, whether the leader or the client executed the steps. "Restoring" is the phase after a failure in which services
+ * that were stopped for a replacement start again.
+ */
 
 import type { Workflow } from '../../../control/client/workflow.js'
 import {
@@ -19,7 +23,7 @@ import { awaitPreviousRuns, isQueued } from './queued-reruns.js'
 
 export type ReportedRun = NonNullable<ReleaseReading['run']>
 
-/** True for a step in which the leader waits for services, and has a verdict on them. */
+/** True for a step in which the leader waits for services or migrations, and decides whether each has succeeded. */
 export function isProof(step: ReleaseStep | undefined): boolean {
   return step?.type === 'prove' || isMigrationStep(step)
 }
@@ -59,7 +63,7 @@ export class RunReport {
     this.#isRestoring = isRestoring
   }
 
-  /** The last waits of a deploy. No step depends on them, so they are the client's alone. */
+  /** Waits for the services to converge, and for pruned ones to exit. No step depends on this, so only the client waits. */
   async waitForEnd(run: ReportedRun, wait: boolean): Promise<void> {
     const versions = awaitedVersions(run.intent, run)
     const hasWaited = run.steps.some(({ type }) => type === 'prove')

@@ -1,3 +1,7 @@
+/**
+ * Protects data when a service is renamed without `--prune`. The old service keeps running, so the new one would be a "second
+ * writer" to the same volumes.
+ */
 import { isOneOf, SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import type { SecondWriter } from './orphaned-writers.js'

@@ -1,4 +1,7 @@
-/** Narrows a deploy to some services of a stack, and finds what it may not take from the others. Pure. */
+/**
+ * Narrows a deploy to selected services of a stack. Rejects such a partial deploy if it would take a route, port or volume from
+ * an unselected service, or leave that service in a different mode (Compose or Swarm).
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { namesAwaited, resolveDependency } from '../../../model/spec/order.js'

@@ -1,4 +1,7 @@
-/** Checks the source that a program gives, and loads it. */
+/**
+ * Validates and loads the `source` argument of the `cluster.stacks` methods: Compose files, YAML text, or a stack that is already
+ * loaded.
+ */
 import { resolve } from 'node:path'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { passWarnings } from '../../../model/call-warnings.js'
@@ -64,7 +67,10 @@ export async function loadSource(
   return await load(stackInputsOf(files, { ...options, stack: name, cwd: resolve(cwd) }))
 }
 
-/** The caller has seen only the warnings of the reading that it has loaded. */
+/**
+ * Tells the caller if its loaded stack was parsed again by the other mode's rules, because it has seen only the warnings of the
+ * original parse.
+ */
 function reportMode(flow: Workflow, loaded: Stack, stack: Stack): Stack {
   if (stack.warnings !== loaded.warnings) {
     const rules = memoryOf(stack.services).project === undefined ? "Swarm's rules, as before" : "Compose's rules"

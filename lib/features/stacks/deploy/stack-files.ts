@@ -1,4 +1,10 @@
-/** The files of a deploy: reads what travels, and puts the digests into the specs. Only `sendFiles` sends anything. */
+/**
+ * Uploads the local files that a stack mounts or runs, from the client. `planFiles` reads them, and replaces their bind mounts
+ * with `files` mounts that name a digest. Only `sendFiles` transfers anything.
+ *
+ * A path that "stays" is not uploaded, and remains a bind mount of the node's own path. Tasks that write to an uploaded path get
+ * a writable "copy" on their node.
+ */
 
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
@@ -42,13 +48,13 @@ export interface StackFiles {
 /** What all mounts of one path share. */
 type Sent = Pick<FilesMount, 'source' | 'digest' | 'copy' | 'subpath'>
 
-/** A deploy that builds is prepared twice. It reads each folder once, and makes each remark once. */
+/** A cache for each deploy. A deploy that builds is prepared twice, but must read each folder and show each message only once. */
 const memories = new WeakMap<
   object,
   { readonly uploads: Map<string, Promise<BlobUpload | undefined>>; readonly reported: Set<string> }
 >()
 
-/** A deploy in Compose mode on the stack's own node, where a relative path means that very directory. */
+/** Describes a deploy in Compose mode that is run on the stack's own node, where relative paths are mounted directly. */
 export interface OnNodeDeploy {
   /** The names of the services that are neither stopped nor down. */
   readonly active: readonly string[]
@@ -110,7 +116,8 @@ class FilesPlan {
   async addMounts(): Promise<void> {
     const { name, paths = [], services: specs } = this.#stack
     const all = groupsOf(name, paths, specs)
-    // What must be sent is refused by its field if the cluster's level is too low.
+    // If the feature level is too low for uploads, keep only the paths that explicitly ask for one. Their specs are rejected
+    // later, with an error that names the field.
     const groups = all.length > 0 && (await isBelowLevel(this.#flow, filesLevel)) ? all.filter(({ send }) => send === true) : all
     const around = { specs, running: this.#running, bound: await this.#boundPaths(groups) }
     for (const group of groups) {
@@ -161,7 +168,7 @@ class FilesPlan {
     return { services: [...this.#specs.values()], planned: [...planned, ...this.#staying], uploads }
   }
 
-  /** Undefined if the mounts stay those of the node's own path. */
+  /** Returns undefined if the path is not uploaded. */
   async #sentOf(group: PathGroup, around: UploadContext): Promise<Sent | undefined> {
     const { path, source, send } = group
     const route = routeOf(group, around)
@@ -197,7 +204,7 @@ class FilesPlan {
       if (isUnfit && send === undefined && before === undefined) return this.#stay(group, messageOf(error), 'warn')
       throw withHint(error, `${ignoreFileHint}, or mount the node's own path with \`x-skein-send: false\`; nothing was changed`)
     }
-    // A checkout without the data must not take it away.
+    // If the local path is missing or empty, the tasks keep their existing copy.
     if (hasCopy && (upload === undefined || upload.isEmpty)) return asItIs
     const services = [...new Set(uses.map(({ service }) => service))]
     if (upload === undefined && send === true) throw this.#missing(services.join(', '), path, 'x-skein-send')
@@ -230,7 +237,10 @@ class FilesPlan {
     this.#report('warn', `what tasks have written to ${location} stays there; they now get a copy of this machine's ${source}`)
   }
 
-  /** A relative path starts at the checkout. Tasks must not lose sight of their data because a deploy is typed in another one. */
+  /**
+   * Keeps mounting the node path that has the data. Relative paths resolve against the checkout, so a deploy from another
+   * checkout would otherwise hide the data from the tasks.
+   */
   async #keepPathOnNodes(group: PathGroup, around: UploadContext): Promise<void> {
     const { path, source, uses } = group
     const [earlier, ...more] = otherCheckoutsOf(group, around)
@@ -302,7 +312,10 @@ class FilesPlan {
     return upload
   }
 
-  /** Only a writable path that no service mounts can have data of which the specs do not tell. */
+  /**
+   * The names of the volumes and paths that the cluster has recorded. They are fetched only if a writable path is not mounted
+   * yet, since otherwise the deployed specs show where its data is.
+   */
   async #boundPaths(groups: readonly PathGroup[]): Promise<readonly string[]> {
     const around = { specs: [], running: this.#running, bound: [] }
     const isNew = (group: PathGroup): boolean => !isOnNode(group, around) && sentBefore(group, this.#running)?.copy === undefined
@@ -331,7 +344,7 @@ class FilesPlan {
   }
 }
 
-/** A file counts, and so does a directory that only its owner may read. */
+/** True for a non-empty directory, a file, or a directory that this user cannot read. */
 function holdsData(path: string): boolean {
   try {
     return readdirSync(path).length > 0

@@ -1,4 +1,7 @@
-/** Decides what a deploy does with stopped services. Otherwise a version that no task has tried would count as deployed. */
+/**
+ * Decides what a deploy does with services that a user has stopped. With `start` it starts them. Otherwise it rejects changes to
+ * them and to their dependants, because a version that has never run would count as deployed.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { awaitsCompletion } from '../../../model/spec/migration.js'

@@ -1,4 +1,7 @@
-/** Hands a release to the leader, and follows it. */
+/**
+ * Submits a release (the service changes of one deploy) from the client to the leader, and follows its progress. Specs that do
+ * not fit in the submission are staged in batches beforehand.
+ */
 
 import { isSkeinError } from '../../../base/errors.js'
 import { encode } from '../../../base/wire/codec.js'
@@ -12,7 +15,7 @@ import type { OpenRelease } from '../run/open-release.js'
 import type { DeployRecord } from './deploy-record.js'
 import { ReleaseFollower } from './follower.js'
 
-/** A third of a command, which leaves space for the steps. */
+/** A third of the size limit of a Raft command, which leaves space for the release's steps. */
 const batchBytesMax = 512 * 1024
 
 export async function runOnLeader(
@@ -41,7 +44,7 @@ export async function runOnLeader(
     const { signal: _signal, ...call } = await release.claim()
     const { remainingMs } = flow
     flow.throwIfAborted()
-    // An abort must not leave it unknown whether there is a release to cancel.
+    // Submit without the abort signal. Otherwise an abort would leave it unknown whether there is a release to cancel.
     await releases
       .submit(
         {

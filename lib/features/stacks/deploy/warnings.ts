@@ -35,7 +35,10 @@ export async function warnOfInterruptions(flow: Workflow, { services }: Prepared
   for (const text of texts) flow.warn('placement', text)
 }
 
-/** The loader's warnings, and those that the call has emitted. Each of those is placed at the first service that it names. */
+/**
+ * The loader's warnings, plus those that the call has emitted. An emitted warning gets the file location of the first service
+ * that it names.
+ */
 export function warningsSoFar(
   flow: Workflow,
   stack: Pick<Stack, 'warnings'> & Partial<Pick<Stack, 'services'>>,

@@ -1,4 +1,8 @@
-/** Gives services the images that their stack has already, so that an edited variable does not upgrade a database. Pure. */
+/**
+ * Implements `pull: 'missing'` and `build: 'missing'`. Services are pinned to the exact images that the cluster has recorded for
+ * their stack, so that editing a variable does not also upgrade a database. A "prepared" image was pulled or built in advance for
+ * the next deploy.
+ */
 
 import { canonicalImage, readImage } from '../../../model/data/image.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -20,9 +24,9 @@ export function withKnownImages(stack: Stack, { images }: StackMemory, { pull, b
     const isBuilt = builtImages.has(task.image)
     if (isPinned(task) || !(isBuilt ? build === 'missing' || (!build && pull === 'missing') : pull === 'missing'))
       return undefined
-    // An image that was loaded into an engine or pushed to the cluster is local, and its tag counts as it is now.
+    // An image that was loaded into an engine or pushed to the cluster has no registry digest. Its tag is always resolved afresh.
     const usable = images.filter(({ pin }) => standsFor(pin, task.image) && (isBuilt || pin.image.includes('@')))
-    // As in one engine, a new service gets the image that the others have under its tag.
+    // As on a single Docker host, a new service gets the image that other services use under the same tag.
     return (usable.find(({ service }) => service === name) ?? (builders.has(name) ? undefined : usable[0]))?.pin
   }
   const pins = new Map(stack.services.map((spec) => [spec.name, knownPinOf(spec)]))

@@ -1,4 +1,7 @@
-/** Warns when a service with data would get another image that its file does not ask for. */
+/**
+ * Warns when an image tag now points to a different image than the one that ran: on a deploy, for services that have data, and on
+ * the removal of a stack in Compose mode.
+ */
 
 import type { Workflow } from '../../../control/client/workflow.js'
 import { type PlaceKind, storageLocationsOf } from '../../../model/data/storage-locations.js'

@@ -1,4 +1,7 @@
-/** `stacks.pull` and `stacks.build`: find the images for a stack's next deploy, and restart nothing. */
+/**
+ * Implements `stacks.pull` and `stacks.build` in the client. They resolve or build a stack's images, and record them in the
+ * cluster for its next deploy. No service is restarted.
+ */
 
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
@@ -37,7 +40,7 @@ export async function pullStack(deps: ClientDeps, source: StackSource, o: StackP
   for (const { spec, image } of results)
     if (image === undefined) flow.note('image', `${spec.name}: ${spec.task.image} is built or local, so it is not pulled`)
     else pulled.set(spec.task.image, image)
-  // As in one engine, the tag moves for all services that name it.
+  // As on a single Docker host, a pulled tag applies to all services that use it.
   const specs = fullStack.services.flatMap((spec) => {
     const image = pulled.get(spec.task.image)
     return image === undefined ? [] : { ...spec, task: { ...spec.task, image } }
@@ -73,7 +76,10 @@ function isBuilder({ builds }: Stack, name: string): boolean {
   return builds.some(({ service }) => service === name)
 }
 
-/** A deploy falls back on the image that it has if the registry fails. A pull that did so would report a false success. */
+/**
+ * Resolves the spec's tag, and treats a registry warning as a failure. A deploy falls back on its existing image, but a pull that
+ * did so would report a false success.
+ */
 async function resolved(flow: Workflow, spec: ServiceSpec): Promise<{ spec: ServiceSpec; image?: string; why?: string }> {
   const warnings: string[] = []
   try {
@@ -87,7 +93,7 @@ async function resolved(flow: Workflow, spec: ServiceSpec): Promise<{ spec: Serv
   }
 }
 
-/** A migration that `stacks.run` has run, and the deploy after it, must have the same image although the tag has moved. */
+/** Records the image that `stacks.run` used, so that the deploy after a migration gets the same image even if the tag has moved. */
 export async function rememberImage(flow: Workflow, stack: string, spec: ServiceSpec): Promise<void> {
   const { image } = spec.task
   if (!image?.includes('@')) return
@@ -96,7 +102,7 @@ export async function rememberImage(flow: Workflow, stack: string, spec: Service
 }
 
 async function record(flow: Workflow, stack: string, all: readonly ServiceSpec[]): Promise<readonly PreparedImage[]> {
-  // Only the fields that decide about the image are sent.
+  // Send only the fields that affect the choice of image.
   const specs = all.map(({ name, placement, task: { image = '', localImage, driver } }) => ({
     name,
     ...(placement?.constraints && { placement: { constraints: placement.constraints } }),

@@ -1,4 +1,7 @@
-/** The images of a deploy: builds them, and resolves their tags so that specs can be compared with those that run. */
+/**
+ * Builds the images of a deploy, and pins their tags to exact images, so that the new specs can be compared with the deployed
+ * ones. Runs in the client.
+ */
 
 import { existsSync } from 'node:fs'
 import { anySignal } from '../../../base/async/any-signal.js'
@@ -66,12 +69,15 @@ export async function withLocalImage({ calls, call, name: caller }: Workflow, sp
   return { ...spec, task: { ...spec.task, image: task.image ?? image } }
 }
 
-/** A registry that does not respond delays each look-up by seconds. More at once would run into its rate limit. */
+/**
+ * Tags are resolved in parallel, because an unresponsive registry delays each lookup by seconds. More than this would hit its
+ * rate limit.
+ */
 export const pinsAtOnceMax = 8
 
 /**
- * Resolves the spec's tag, and warns if the registry did not deliver. Only the fields that decide about the image are sent, so
- * that the whole spec travels to the leader once, when it is written.
+ * Resolves the spec's tag, and warns if the registry lookup fails. Only the fields that affect the choice of image are sent, so
+ * that the whole spec goes to the leader only once, when it is written.
  */
 export async function withImagePinned(
   flow: Workflow,

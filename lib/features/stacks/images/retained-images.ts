@@ -2,9 +2,12 @@ import type { Workflow } from '../../../control/client/workflow.js'
 import { imageText } from '../../../model/stacks/retained-service.js'
 import type { DeployResult } from '../../../protocol/contract/stacks.js'
 
-/** Each service is rolled back alone. A scheduled job has no rollout that could fail, so it would run the broken image later. */
+/**
+ * Warns if a deploy rolled one service back while others still use the image that it failed with. Services roll back
+ * independently, and a scheduled job has no rollout that could fail, so it would run the broken image later.
+ */
 export function warnOfRetainedImages(flow: Workflow, { stack, services }: DeployResult): void {
-  // A job without a schedule has had its run.
+  // Skip jobs without a schedule, which have already run.
   const lasting = services.map(({ service }) => service).filter(({ job, spec }) => job === undefined || spec.mode?.schedule)
   for (const { service, state } of services) {
     const failed = state === 'rolled-back' && service.previous ? imageText(service.previous.task) : undefined

@@ -1,4 +1,7 @@
-/** What the decisions about a stack's mode know of the cluster. Everything in this folder is pure. */
+/**
+ * The snapshot of the cluster from which a deploy decides how to apply a stack's mode, with helpers to query it. Swarm mode uses
+ * Swarm's defaults. Compose mode uses Docker Compose's, and keeps the stack on one node.
+ */
 
 import type { BindMount } from '../../../model/data/mount.js'
 import { projectFilesOf } from '../../../model/data/project-files.js'
@@ -21,7 +24,7 @@ export interface ModeContext {
   readonly hosts: readonly SurveyedHost[]
   /** The stack's services as they are now, or as they were before a removal that kept the history. */
   readonly running: readonly ServiceSpec[]
-  /** None of them exists now. */
+  /** True if all the services in `running` have been removed. */
   readonly isDown?: boolean
   readonly volumes: readonly Pick<Volume, 'name' | 'nodeName' | 'isUnchanged' | 'namespace'>[]
 }
@@ -46,6 +49,7 @@ export function mapBinds(spec: ServiceSpec, change: (mount: BindMount) => BindMo
   return mounts === undefined ? spec : { ...spec, task: { ...spec.task, mounts } }
 }
 
+/** Whether the cluster has recorded which node has the data of this path. */
 export function isBound(path: string, { volumes }: ModeContext): boolean {
   return volumes.some(({ name }) => namedSourceOf(name) === path.replace(/\/$/, ''))
 }
@@ -54,7 +58,10 @@ export function isMounted(path: string, { running }: ModeContext): boolean {
   return running.flatMap(bindsOf).some(({ source }) => source === path)
 }
 
-/** False if the file says where the service runs, or gives it to a driver that only some nodes may have. */
+/**
+ * Whether Compose mode places the service on the stack's node. False if the file sets its placement, or uses a driver that only
+ * some nodes may have.
+ */
 export function followsStack({ mode, placement = {}, task }: ServiceSpec): boolean {
   const isPlaced = Object.values(placement).some((value) => (Array.isArray(value) ? value.length > 0 : value))
   return !isPlaced && mode !== 'global' && mode?.job !== 'global' && !abilitiesOf(driverOf(task)).isAssumed

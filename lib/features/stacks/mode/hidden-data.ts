@@ -1,4 +1,7 @@
-/** Rejects a deploy or a rollback whose mode would show tasks other data than they have written. */
+/**
+ * Rejects a deploy or rollback if switching between Swarm and Compose mode would hide data that tasks have written. In Swarm
+ * mode, tasks write to a "copy" of an uploaded project folder on their node, whereas Compose mode can mount the folder itself.
+ */
 
 import { copyPathOf } from '../../../model/data/files.js'
 import type { Mount } from '../../../model/data/mount.js'
@@ -13,7 +16,8 @@ import { bindsOf, hostsFor, isMounted, type ModeContext } from './context.js'
 import { rejectHiddenData } from './stack-host.js'
 
 /**
- * Copies outlive their stack, so this also applies to a first deploy.
+ * Rejects mounting a project folder directly while a copy has newer data. Copies outlive their stack, so this also applies to a
+ * first deploy.
  * @param stack In Compose mode.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
@@ -78,7 +82,7 @@ function holdsData(mount: Mount, { volumes }: ModeContext): boolean {
   return copies.length === 0 || copies.some(({ isUnchanged }) => !isUnchanged)
 }
 
-/** The paths that only the mode's constraint has kept a service with. */
+/** Describes the bind mounts that a service could lose once Compose mode no longer pins it to its node. */
 function looseMounts(spec: ServiceSpec, context: ModeContext): readonly string[] {
   const isHeld =
     spec.mode === 'global' ||

@@ -1,4 +1,7 @@
-/** Warns when a deploy in Compose mode replaces a container that Compose would keep. */
+/**
+ * Warns when a stack in Compose mode gets a new container where Docker Compose would keep the old one, because files outside
+ * volumes are then lost.
+ */
 
 import type { Workflow } from '../../../control/client/workflow.js'
 import { nodeLevelOf } from '../../../model/level.js'
@@ -22,7 +25,6 @@ interface Update {
   readonly spec: ServiceSpec
 }
 
-/** Pure. */
 export function newContainerNotes(updates: readonly Update[], o: { readonly isRollback?: boolean }): readonly Remark[] {
   return updates.flatMap((update) => {
     const text = modeOfService(update.spec) === 'compose' ? noteOn(update, o) : undefined

@@ -1,4 +1,7 @@
-/** The node's paths for a deploy from another machine, whose own paths mean nothing there. */
+/**
+ * Rewrites the sources of bind mounts when a stack is deployed from a machine other than its node, where the client's paths mean
+ * nothing. A redirect maps a client `path` to the path on the node, `to`.
+ */
 
 import { posix } from 'node:path'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -11,7 +14,7 @@ export interface PathRedirect extends Pick<StackPath, 'path' | 'name'> {
   readonly to: string
 }
 
-/** A reboot or a cleaner empties these. */
+/** True for a path in a directory that a reboot or a clean-up job empties. */
 export function isTemporary(path: string): boolean {
   return /^(?:\/private)?\/(?:tmp|var\/tmp|var\/folders|(?:var\/)?run|dev\/shm)\//.test(`${path}/`)
 }
@@ -49,7 +52,7 @@ export function lostWithNode(
   })
 }
 
-/** The new folders that tasks would write below a temporary directory, and the mounts that show them. */
+/** Redirects new writable folders, and all their mounts, from a temporary directory to a persistent location on the node. */
 export function durableRedirects(
   { name: stack, paths = [], services }: Stack,
   context: ModeContext,

@@ -1,6 +1,7 @@
 /**
- * Compose mode is this table. Each rule gives a service one of Compose's defaults, unless its file says otherwise. Outside the
- * mode, the rules that would change a service are the stack's differences from Compose.
+ * Defines Compose mode, in which a stack behaves as under `docker compose` instead of Swarm. Each rule rewrites a service to use
+ * one of Compose's defaults, unless its file sets that option. For a stack in Swarm mode, the same rules are used to list how it
+ * differs from Compose.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -38,7 +39,7 @@ interface Context extends StackHost {
 interface Rule {
   readonly topic: ComposeDifference['topic']
   readonly appliesToProcesses?: true
-  /** Absent if Compose mode differs too. */
+  /** Applies Compose's default. Absent for a difference that remains even in Compose mode. */
   translate?(member: Member, context: Context): Partial<Member>
   /** What the difference affects. @param final The spec that the deploy writes. */
   subjects(member: Member, context: Context, final: ServiceSpec): readonly string[]
@@ -184,8 +185,9 @@ function runsInEngine({ task }: ServiceSpec): boolean {
 }
 
 /**
- * A folder that tasks write with `createSource` is bound, and its binding keeps the engine from creating it twice. Any other
- * path has no such protection, so it gets the setting only if it is missing at its first use.
+ * Whether the mount gets `createSource`, which creates a missing source folder. For a folder that tasks write, the cluster
+ * records its node, which keeps the engine from creating it twice. Any other path has no such protection, so it gets the setting
+ * only if it is missing at its first use.
  */
 function isCreated(mount: BindMount, { spec, paths }: Member, { stack, context, host }: Context): boolean {
   const { source, target, createSource } = mount
@@ -206,10 +208,10 @@ function isCreated(mount: BindMount, { spec, paths }: Member, { stack, context, 
   return earlier[0] ?? (isBound(source, context) || !host.present.includes(source))
 }
 
-/** Two tasks on one node cannot have the same host port. */
+/** Whether two tasks of the service may run on one node at once. They could not both bind the same host port. */
 function mayShareNode({ name, mode, autoscale, update }: ServiceSpec, { running }: ModeContext): boolean {
   const before = running.find((each) => each.name === name)
-  // A file without a count keeps the operator's.
+  // If the file sets no replica count, the service keeps the count that an operator scaled it to.
   const replicas = mode === undefined ? before && chosenReplicas(before) : mode.replicas
   return (replicas ?? 1) > 1 || autoscale !== undefined || update?.order === 'start-first' || update?.canary !== undefined
 }

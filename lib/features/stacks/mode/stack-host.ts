@@ -1,4 +1,7 @@
-/** Chooses the mode of a deploy, and the node of a stack in Compose mode. */
+/**
+ * Chooses whether a deploy uses Swarm mode or Compose mode. Compose mode runs the stack on one node, which is also chosen here,
+ * and the deploy is rejected if the stack's data is on another node.
+ */
 
 import { basename } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
@@ -15,7 +18,7 @@ import type { StackHost } from './rules.js'
 
 const writtenOnNode: readonly PlaceKind[] = ['directory', 'host', 'per-node']
 
-/** Data that a service would lose sight of on any other node. */
+/** Data that ties a service to the nodes that have it. */
 interface Anchor {
   readonly what: string
   readonly hosts: readonly SurveyedHost[]
@@ -39,7 +42,8 @@ export function chooseMode(stack: Stack, running: readonly ServiceSpec[], reques
 }
 
 /**
- * A stack stays on its node. A new one prefers its bound volumes, the caller's machine, other data, and the least busy node.
+ * An existing stack stays on its node. A new one prefers, in order: the node recorded for its volumes, the caller's machine, a
+ * node with its other data, and the least busy node.
  * @param dir The project directory on the caller's machine.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
@@ -86,7 +90,10 @@ export function rejectHiddenData(headline: string, lines: readonly string[]): vo
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'mode', reason: 'data-would-be-hidden' })
 }
 
-/** A service that the files no longer name may have missed a change of mode, so it counts only if there is no other. */
+/**
+ * Finds a deployed service in Compose mode. One that the files no longer name may have missed a change of mode, so it counts only
+ * if there is no other.
+ */
 function rememberedBy({ services }: Stack, running: readonly ServiceSpec[]): ServiceSpec | undefined {
   const named = running.filter(({ name }) => services.some((spec) => spec.name === name))
   return (named.length > 0 ? named : running).find((spec) => modeOfService(spec) === 'compose')
@@ -131,8 +138,9 @@ function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: ModeContext):
 }
 
 /**
- * A laptop's paths differ from the node's, so any path of the service counts. Once one matches, the others are former mounts,
- * unless they have the same last name as a mount without a match.
+ * The service's directories whose node the cluster has recorded. A laptop's paths differ from the node's, so all count if none
+ * matches a mount. Once one matches, the others are taken for former mounts, unless they share a base name with an unmatched
+ * mount.
  */
 function boundPathsOf(spec: ServiceSpec, volumes: ModeContext['volumes']): ModeContext['volumes'] {
   const sources = bindsOf(spec).map(({ source }) => source)

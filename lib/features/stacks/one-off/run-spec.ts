@@ -1,10 +1,10 @@
-/** The job that `stacks.run` makes of a service. Pure. */
+/** Derives the spec of a one-off job from a service, for `stacks.run`, the equivalent of `docker compose run`. */
 
 import { oneOffSpec } from '../../../model/spec/one-off.js'
 import type { Service, ServiceSpec } from '../../../model/spec/service.js'
 import type { StackRunSettings } from '../../../protocol/contract/jobs.js'
 
-/** @param command Empty for the service's own. As in Compose, another entrypoint does not get that one. */
+/** @param command Empty to use the service's own command. As in Compose, overriding the entrypoint drops that default. */
 export function runSpecOf(
   service: Pick<Service, 'id' | 'spec'>,
   command: readonly string[],

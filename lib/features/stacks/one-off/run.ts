@@ -1,4 +1,7 @@
-/** `stacks.run`: prepares one service as a deploy would, and runs it as a one-off job. */
+/**
+ * Implements `stacks.run`, the equivalent of `docker compose run`, in the client. It prepares one service as a deploy would,
+ * starts its dependencies, and runs it as a one-off job.
+ */
 
 import { isSkeinError } from '../../../base/errors.js'
 import type { ClientDeps } from '../../../control/client/calls.js'

@@ -1,4 +1,7 @@
-/** Decides which volumes go with a stack. A name that merely begins like the stack's counts for nothing. Pure. */
+/**
+ * Decides which volumes are deleted ("doomed") when a stack is removed with its volumes. Ownership comes from declarations and
+ * labels: a name that merely starts with the stack's name is never enough.
+ */
 
 import { isCopyPath } from '../../../model/data/files.js'
 import { isSlotVolumeDisplayName } from '../../../model/data/slot-volume.js'
@@ -10,9 +13,9 @@ import type { Volume } from '../../../protocol/contract/data/volumes.js'
 
 export interface VolumeRemovalInput {
   readonly stack: string
-  /** The services that go, and those that an earlier removal has left on record. */
+  /** The services being removed, and those that an earlier removal has left on record. */
   readonly specs: readonly ServiceSpec[]
-  /** The names of their pre-deploy jobs and one-off commands, which go with them. */
+  /** The names of their pre-deploy jobs and one-off commands, which are removed with them. */
   readonly jobs?: readonly string[]
   /** The caller has named no services. */
   readonly isEntireStack: boolean
@@ -22,11 +25,11 @@ export interface VolumeRemovalInput {
 
 export interface VolumeChoice {
   readonly doomed: readonly { readonly name: string; readonly stack: string }[]
-  /** The bindings of host directories. The files stay, but backups and the next deploy no longer expect them. */
+  /** Host directories whose location the cluster forgets. The files stay, but backups and the next deploy no longer expect them. */
   readonly unbound: VolumeChoice['doomed']
-  /** The volumes that only a label could show to be the stack's, and whose engine has not listed them. */
+  /** Volumes that may belong to the stack, but whose labels are unknown because no engine has listed them. */
   readonly unseen: readonly string[]
-  /** A line for each volume or directory that a user might expect to go. */
+  /** A message for each volume or directory that is kept although a user might expect it to be deleted. */
   readonly kept: readonly string[]
 }
 

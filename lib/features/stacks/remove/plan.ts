@@ -18,7 +18,7 @@ import type { VolumeRemovalInput } from './doomed-volumes.js'
 import { chooseVolumes } from './volumes.js'
 
 interface PlannedRemoval extends VolumeRemovalInput {
-  /** The services that exist and go. */
+  /** The existing services to remove. */
   readonly services: readonly string[]
   /** The one-off commands that end with the whole stack. */
   readonly runs: readonly Service[]
@@ -63,7 +63,10 @@ export async function planRemoval(
   return { removals, volumes, confirmsEnd, wait: (o.wait ?? true) || doomed.volumes.length > 0 }
 }
 
-/** The next step of an app's instructions may copy the files of a task that still runs. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+/**
+ * Rejects the removal if a task may still run on an offline node, because the user may go on to copy files that it still writes.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
 async function rejectOfflineTasks({ cluster, call }: Workflow, services: readonly string[]): Promise<void> {
   for (const service of services) {
     const { items } = await cluster.tasks.list({ service }, call).catch((error: unknown) => ({ items: noneIfGone(error) }))
@@ -118,14 +121,14 @@ async function removalOf(flow: Workflow, stack: string, o: RemoveStackOptions): 
   }
 }
 
-/** The services that an earlier, unfinished removal has taken, and whose tasks have not ended. */
+/** The services that an earlier, unfinished removal has deleted, and whose tasks have not exited yet. */
 export async function stillStopping(
   { cluster, call }: Workflow,
   removals: readonly PlannedRemoval[],
 ): Promise<readonly Pick<Service, 'id' | 'name'>[]> {
   const gone = removals.flatMap(({ specs, services }) => specs.flatMap(({ name }) => (services.includes(name) ? [] : name)))
   if (gone.length === 0) return []
-  // No filter finds a service that is gone.
+  // List all tasks, because the service filter cannot match a deleted service.
   const { items } = await cluster.tasks.list({}, call)
   const live = items.filter(
     ({ serviceName, desired, observed }) => desired === 'remove' && !isTerminal(observed) && gone.includes(serviceName),
@@ -133,7 +136,7 @@ export async function stillStopping(
   return [...new Map(live.map(({ service: id, serviceName: name }) => [id, { id, name }])).values()]
 }
 
-/** The objects that go, as they are once the fence is in place. */
+/** Reads the objects to remove. Call it once the removal has blocked the writes of deploys that are still in progress. */
 export async function doomedOf(
   flow: Workflow,
   { stack, services, isEntireStack, keepsHistory, keepsSettings }: PlannedRemoval,
@@ -161,7 +164,8 @@ async function isToBeRemoved(flow: Workflow, stack: string, call: Call, isKnown:
   if (isKnown) return true
   await rejectUnknownStack(flow, stack).catch(async (error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
-    // The first write of a deploy replaces its announcement, and may have come just now.
+    // A new stack that is still building has only been announced. Its first write clears the announcement and may have just
+    // happened, so look for the stack again.
     if (!(await recall().catch(() => undefined))?.isAnnounced) await rejectUnknownStack(flow, stack)
   })
   return true

@@ -1,4 +1,8 @@
-/** `stacks.remove`, and the removal of services in the order of their dependencies. */
+/**
+ * Implements `stacks.remove` in the client. It first sets a fence, which makes the cluster reject further writes from deploys
+ * that are in progress. It then removes the services, dependants first, followed by the secrets, configs, networks and, on
+ * request, volumes.
+ */
 
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
@@ -39,13 +43,13 @@ export async function removeStacks(
   const callFor = (name: string): Call => ({ ...flow.call, requestId: requestOf(flow.name, o, name) })
   const { removals, volumes, confirmsEnd, wait } = await planRemoval(flow, [...new Set([named].flat())], callFor, o ?? {})
   flow.throwIfOver()
-  // The fence comes first. That stops a deploy that is still at work. A history that goes frees the images with the services.
+  // Either call sets the fence. If the history is deleted too, the images are freed along with the services.
   const releases = releasesOver(flow.calls)
   for (const { stack, keepsHistory } of removals) {
     if (keepsHistory || o?.keepSettings) await releases.down({ stack, keepsHistory }, callFor(stack))
     else await releases.forget(stack, callFor(stack)).catch(withoutHistory)
   }
-  // Such a deploy may have written until now.
+  // Read the stack again, because a deploy may have written until the fence was set.
   const stacks = (await Promise.all(removals.map((removal) => doomedOf(flow, removal)))).flat()
   const writeOf = (labels: Service['spec']['labels']) =>
     withFence(flow.call, { stack: labels?.[stackLabel] ?? '', kind: 'removal' })
@@ -126,7 +130,10 @@ function rejectUnconfirmed(ended: readonly GoalOutcome[]): void {
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node is down', reason: 'node-unavailable' })
 }
 
-/** A console would otherwise outlive its app, and keep the app's secrets, networks and volumes. */
+/**
+ * Removes the stack's one-off commands. An interactive console would otherwise outlive its app, and keep the app's secrets,
+ * networks and volumes in use.
+ */
 async function endRuns(flow: Workflow, runs: readonly Service[], wait: boolean): Promise<void> {
   for (const { id, name, running } of runs) {
     if (running > 0) flow.note('removal', `the one-off command ${name} ends with its stack`)
@@ -148,7 +155,10 @@ export async function dataLinesOfRemoval(flow: Workflow, services: readonly Serv
   return containers.length === 0 ? [] : await dataLinesOf(flow.cluster.volumes, 'remove', { ...flow.call, services: containers })
 }
 
-/** Warns about folders whose newer data is in a copy, because Docker Compose would start with the stale folder. */
+/**
+ * Tasks write to a node's copy of an uploaded folder. Warns if that copy has newer data, because Docker Compose would start with
+ * the stale project folder.
+ */
 async function warnOfCopies(flow: Workflow, { name: stack, services }: StackSummary): Promise<void> {
   const namespace = services[0]?.namespace
   const folders = new Map<string, string>()

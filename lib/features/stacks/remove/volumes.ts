@@ -27,12 +27,14 @@ function hasVolumeOnEachNode({ mode, task }: ServiceSpec): boolean {
   return (mode === 'global' || mode?.job === 'global') && task.mounts?.some(({ type }) => type === 'volume') === true
 }
 
-/** @param write The options of a write under the removal's fence. */
+/**
+ * @param write Call options that mark the write as part of the stack's removal, so that it is ordered against concurrent deploys.
+ */
 export async function removeVolume(flow: Workflow, name: string, write: Call): Promise<void> {
   const { volumes } = flow.cluster
   try {
     const { restorePoints = [] } = await volumes.get(name, flow.call)
-    // A global service's volume is meant to go from every node.
+    // Suppress warnings: a global service's volume is meant to be deleted from every node.
     await volumes.remove(name, { ...write, onWarning: () => undefined })
     if (restorePoints.length > 0)
       flow.note(

@@ -1,4 +1,7 @@
-/** Decides which networks of a deploy are routed. A network keeps the setting that it was created with. Pure. */
+/**
+ * Decides which networks of a deploy are routed, which makes containers' own addresses reachable across nodes. The setting is
+ * fixed when a network is created, so a deploy that would change it is rejected with instructions.
+ */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { checkRoutedEngine } from '../../../model/routed/network.js'

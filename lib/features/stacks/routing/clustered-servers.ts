@@ -1,11 +1,14 @@
-/** Recognises well-known servers whose members tell each other their own addresses. Pure. */
+/**
+ * Recognises well-known clustered servers, such as Kafka or etcd, from a service's spec. Their members exchange their own IP
+ * addresses, so a deploy warns if those would not be reachable across nodes.
+ */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
 
 interface ClusteredServer {
   /** The names of its images and programs, without a registry, path or tag. */
   readonly names: string
-  /** For a server that often runs alone: what the image, command or environment of a member contains. */
+  /** For a server that often runs standalone: a pattern in the image, command or environment that shows it to be clustered. */
   readonly sign?: RegExp
 }
 

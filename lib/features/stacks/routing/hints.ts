@@ -1,4 +1,7 @@
-/** Suggests a routed network to stacks that may fail silently without one, and `dnsrr` to clustered servers on one. Pure. */
+/**
+ * Networking hints for a deploy. Containers' own addresses work across nodes only on a "routed" network, so this suggests one to
+ * stacks that may fail silently without it. It also suggests `dnsrr` to clustered servers that are already on one.
+ */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
@@ -8,7 +11,7 @@ import { originOf } from '../compose/load-from.js'
 import { clusteredServerOf } from './clustered-servers.js'
 
 export interface RoutingHint extends Remark {
-  /** False if the deployed services already gave reason for it. */
+  /** False if the hint already applied to the deployed services. */
   readonly isNew: boolean
 }
 

@@ -1,4 +1,7 @@
-/** Warns when a deploy or a rollback moves running services to or from a routed network. Pure. */
+/**
+ * Warns when a deploy or a rollback moves running services to or from a routed network, on which containers' own addresses are
+ * reachable across nodes.
+ */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'

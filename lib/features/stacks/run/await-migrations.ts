@@ -1,4 +1,7 @@
-/** Carries out the step of a release that waits for its migrations. Only the leader does that. */
+/**
+ * Runs on the leader, and executes the step of a stack deploy that waits for migrations: jobs that must complete before other
+ * services start. The updates of those services are "held" (not written) until this step passes.
+ */
 
 import { anySignal } from '../../../base/async/any-signal.js'
 import { SkeinError } from '../../../base/errors.js'
@@ -8,10 +11,13 @@ import type { Store } from '../../../protocol/store/store.js'
 import { migrationStepStatus } from './migration-status.js'
 import { goalIn, type StepContext } from './steps.js'
 
-/** Any write of a service ends the pause at once. This catches what only a task or a node shows. */
+/** Any write of a service wakes the loop at once. Polling catches changes that affect only tasks or nodes. */
 const pollMs = 250
 
-/** @throws {SkeinError} the error with which the held services would have failed behind their start gates */
+/**
+ * @throws {SkeinError} the error that the held services would have failed with, had they been written and waited for the
+ * migration themselves
+ */
 export async function awaitMigrations(context: StepContext, store: Store, step: MigrationStep): Promise<void> {
   const { flow, planner, release, run } = context
   const { clock, call, remainingMs = Infinity } = flow
@@ -21,6 +27,7 @@ export async function awaitMigrations(context: StepContext, store: Store, step: 
     flow.throwIfAborted()
     const status = migrationStepStatus(store.view(), planner, run, step)
     if (status.state === 'passed') return
+    // Release the claim on the stack, so that other deploys can proceed during the wait.
     await release.rest('partial')
     if (status.state === 'failed') {
       await awaitWritten(context)

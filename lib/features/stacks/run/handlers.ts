@@ -1,4 +1,8 @@
-/** The RPC methods by which clients submit, follow and cancel the releases that the leader executes. */
+/**
+ * The RPC handlers through which clients submit, follow and cancel a release: one deploy of a stack, which the leader executes. A
+ * submission is planned into steps, and stored as the release's `run`. `place` is the deploy's sequence number; the deploy is
+ * "overtaken", and rejected, once a later one has written.
+ */
 
 import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
@@ -37,7 +41,7 @@ import { rejectedImagesOf } from '../rejected-images.js'
 import { evaluateRelease } from '../release-result.js'
 import { submittedIntent } from './submission.js'
 
-/** The longest time for which a read waits for the next step. */
+/** The longest time for which `releases.read` long-polls for the next step. */
 const pollMs = 2_000
 
 export function releaseRunHandlers({
@@ -157,7 +161,10 @@ export function releaseRunHandlers({
   }
 }
 
-/** A series of writes is reported at its end, because each response holds all services. */
+/**
+ * Whether a long poll should return. Consecutive write steps are reported together after the last one, because each response
+ * contains all services.
+ */
 function hasUpdates(release: Release | undefined, from: number): boolean {
   if (release?.run === undefined) return release?.outcome !== 'under-way'
   const step = nextStep(release.run)

@@ -1,11 +1,18 @@
-/** Decides what a release writes to a service that it has held back for a migration. Pure. */
+/**
+ * A deploy holds back a service's update until its migration has finished, and an operator may change the service meanwhile.
+ * Decides what to write afterwards: the operator's changes are kept on top of the held spec, and a removal or manual rollback
+ * cancels the update.
+ */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { withChangesOnTop } from '../../../model/stacks/held-spec.js'
 import type { FoundService } from '../../../model/stacks/release-run.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 
-/** Without a spec, the held spec is discarded. */
+/**
+ * Returns no spec if the update is to be discarded.
+ * @param found The service as it was when the deploy was submitted.
+ */
 export function heldWrite(
   held: ServiceSpec,
   found: FoundService,

@@ -1,4 +1,10 @@
-/** Executes a submitted release on the leader. All its state is in the record, so the next leader continues at the same step. */
+/**
+ * Executes submitted releases (stack deploys) on the leader, one step at a time, so that a deploy survives its client. Each
+ * step's result is stored through Raft, so a new leader resumes at the same step.
+ *
+ * A `prove` step waits until the new versions work. A "takeover" stops a service to make way for its successor, and after a
+ * failure "restoring" steps undo that. A release is "overtaken", and fails, once a later deploy of the stack has written.
+ */
 
 import { assert } from '../../../base/assert.js'
 import { type ErrorCode, isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
@@ -43,7 +49,7 @@ import { OpenRelease } from './open-release.js'
 import { carryOutStep, failureOf, type StepContext } from './steps.js'
 import { revivedError, storedError } from './stored-error.js'
 
-/** These say nothing about the release. This leader or the next tries the step again. */
+/** These errors do not mean that the release has failed. This leader or the next retries the step. */
 const transientCodes: readonly ErrorCode[] = [
   'ERR_SKEIN_NOT_LEADER',
   'ERR_SKEIN_NO_QUORUM',
@@ -93,7 +99,7 @@ class LeaderRun {
       const step = nextStep(release?.run)
       if (release?.run === undefined || step === undefined) return
       const op = await this.#attempt(release, release.run, step)
-      // A write has finished its step in its own command.
+      // A step that writes a service records its result in the same Raft command. Record any other result here.
       if (this.#read()?.run?.results.length === release.run.results.length)
         await this.#round.submit([op, ...this.#cancellations(release.run, step, op)])
     }
@@ -172,7 +178,10 @@ class LeaderRun {
     return (wasAwaited || isMigration(view, service)) && startedTasksOf(view, service).length > 0
   }
 
-  /** The warnings of a wait are those of its services, which each follower finds itself. */
+  /**
+   * Only steps on a single service store a warning. Clients that follow the release find the warnings of a wait by watching the
+   * services themselves.
+   */
   #warningOf({ warnings }: Workflow, step: ReleaseStep): { readonly warning?: string } {
     const text = 'name' in step ? warnings.at(-1)?.text : undefined
     return text === undefined ? {} : { warning: truncateEventText(text) }
@@ -183,7 +192,10 @@ class LeaderRun {
     return this.#deps.store.view().releasesOf(this.#ref).at(-1)?.id !== this.#ref.id
   }
 
-  /** After a cancellation or the deadline, updates are still written, but nothing is stopped, awaited or pruned. */
+  /**
+   * The error that prevents this step, if any. After a cancellation or the deadline, updates are still written, but nothing is
+   * stopped, awaited or pruned.
+   */
   #blockerFor(step: ReleaseStep): SkeinError | undefined {
     const { type, phase } = step
     const { store, clock } = this.#deps
@@ -215,7 +227,8 @@ class LeaderRun {
     if (overtakingOf(view, { ...this.#ref, place: run.place }) === undefined) {
       const holders = servicesOfStack(view, this.#ref).filter(({ served }) => served?.held !== undefined)
       await this.#round.submit(holders.map(({ id }) => ({ op: 'routes.release', id })))
-      // Only a release that writes can move to the stage in which the cluster evaluates it by its services.
+      // Claim first: only a release in the `writing` stage can move to `written`, where the cluster derives its outcome from its
+      // services.
       if (!endsProven(run)) await release.claim()
     }
     await release.finish(endsProven(run))
@@ -231,7 +244,10 @@ class LeaderRun {
       ])
   }
 
-  /** The successor starts with the replicas that the load needed, if its bounds and the quota allow them. */
+  /**
+   * Scales an autoscaled successor up to the replica count of the service that it replaces, if its maximum and the quota allow
+   * that.
+   */
   async #scale({ name, like }: Extract<ReleaseStep, { type: 'scale' }>): Promise<void> {
     const service = this.#deps.store.view().serviceByName(name, this.#ref.namespace)
     if (service?.autoscaled === undefined) return
@@ -250,6 +266,7 @@ class LeaderRun {
       })
   }
 
+  /** Builds an in-process client for one step, so that the leader can run the same step code as a client. */
   #flowOf(run: ReleaseRun, step: ReleaseStep, o: Call): Workflow {
     const { clock, logger } = this.#deps
     const calls = callsOver(
@@ -257,7 +274,7 @@ class LeaderRun {
       clock,
       new OptionWarnings(logger),
     )
-    // An open stream of a replaced task must not delay a switch.
+    // A long-lived connection to a replaced task must not delay the switch of routes.
     const ignoresDraining = step.type === 'prove' && run.steps[run.results.length + 1]?.type === 'serve'
     // Steps use only these members. Staged specs name no files to upload.
     const used: Pick<Cluster, 'follow' | 'clusterStatus'> & { readonly services: ReturnType<typeof servicesOver> } = {
@@ -287,7 +304,7 @@ class LeaderRun {
     const starts =
       (step.type === 'write' || step.type === 'retry') &&
       this.#planner.intent.services.some((each) => each.name === step.name && each.starts)
-    // A key that is no longer valid permits only restoring.
+    // If the access key is no longer valid, only the restoring steps may still write. They do so as the operator.
     const principalFor = (isChange: boolean): Principal =>
       key && isChange && !(failure && rejectionOfKey(store.view(), key.id, clock.wallMs()))
         ? { ...named, role: 'key', key }
@@ -296,7 +313,7 @@ class LeaderRun {
       stream: (method, params, signal) =>
         control.carryOutStream(method, params, signal, { namespace, principal: principalFor(false) }),
       call: async (method, params, baseHead) => {
-        // Only the write of a step carries the fence.
+        // Only a step's write has `deploy` set. Its reads do not.
         const isChange = baseHead.deploy !== undefined
         const head = { ...baseHead, namespace, deadlineMs: callWithinMs, principal: principalFor(isChange) }
         const existing = 'name' in step ? store.view().serviceByName(step.name, namespace)?.id : undefined
@@ -318,7 +335,10 @@ class LeaderRun {
   }
 }
 
-/** Updates continue after Ctrl-C or a timeout, and so does the wait for their migration. A stopped service must not wait that long. */
+/**
+ * Whether the step continues after Ctrl-C or a timeout. Updates do, and so does the wait for their migration, unless the release
+ * stops a service, which must not stay down that long.
+ */
 function outlastsCaller({ takeovers }: ReleaseRun, step: ReleaseStep): boolean {
   return isMigrationStep(step) && takeovers.length === 0
 }

@@ -1,4 +1,8 @@
-/** Decides whether a release goes on after the migrations that it waits for. Pure. */
+/**
+ * Decides whether a stack deploy can continue past its migrations: jobs that must complete before other services are updated.
+ * Those services are "held" meanwhile, and their update policies set the deadline. A "gate" is the state of such a dependency,
+ * and is open once it is met.
+ */
 
 import { completionGate, policyOf } from '../../../control/orchestrator/index.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -41,7 +45,8 @@ export function migrationStepStatus(
     if (isUndone(service, specVersion)) return failed(`the migration ${name} was rolled back`)
     const gate = completionGate(view, service)
     if (gate.state === 'failed') return failed(gate.reason)
-    // A manual canary ends the deploy's call. The services then wait for its promotion behind their start gates.
+    // A canary that needs manual promotion ends the deploy call. The held services are written, and their tasks wait for the
+    // promotion.
     if (gate.state === 'open' || gate.canaryOf !== undefined) return { state: 'passed' }
     if (gate.isStuck || service.rollout?.phase === 'paused') return stuck(gate.reason, policies)
     const withDeadline = gate.previousRunOf === undefined ? [] : policies.filter(({ isDeadlineExplicit }) => isDeadlineExplicit)

@@ -1,4 +1,11 @@
-/** The release that a deploy is making. While the deploy writes, other deploys of the stack wait. */
+/**
+ * A deploy's handle on its release, the entry that it adds to the stack's history. The client uses it first, and the leader after
+ * submission.
+ *
+ * While a deploy writes, it holds an expiring claim on the stack, and other deploys wait. Each write also carries the deploy's
+ * sequence number, `place`, as a fencing token. Once a later deploy has written, it has "overtaken" this one, whose writes are
+ * then rejected.
+ */
 
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { isPromotionError } from '../../../control/client/follow/canary-wait.js'
@@ -52,7 +59,10 @@ export class OpenRelease {
     this.#claimedAtMs = flow.clock.wallMs()
   }
 
-  /** What a submission names. Undefined if no release was opened, or the deploy has no place in line. */
+  /**
+   * Identifies the release in a submission to the leader. Undefined if no release was opened, or the deploy has no sequence
+   * number.
+   */
   get ticket(): { readonly stack: string; readonly id: string; readonly place: number } | undefined {
     const { place } = this.#attempt
     return this.#ref === undefined || place === undefined ? undefined : { ...this.#ref, place }
@@ -69,10 +79,13 @@ export class OpenRelease {
     this.#stage = 'written'
   }
 
-  /** The options for a write. @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a later deploy or a removal has taken over */
+  /**
+   * Takes or renews the claim if necessary, and returns the call options for a write.
+   * @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a later deploy or a removal has taken over
+   */
   async claim(call = this.#flow.call, handover?: readonly string[]): Promise<Call> {
     const [{ calls, clock }, { place }] = [this.#flow, this.#attempt]
-    // The claim also ages during a block of the app, which `now` may leave out.
+    // Use wall time: the claim also ages while the app blocks the event loop, which `clock.now()` may not count.
     const requestedAtMs = clock.wallMs()
     if (this.#ref !== undefined && (this.#stage !== 'writing' || Math.abs(requestedAtMs - this.#claimedAtMs) >= claimMs / 3)) {
       const report = { ...this.#ref, stage: 'writing', ...(place !== undefined && { place }) } as const
@@ -84,7 +97,7 @@ export class OpenRelease {
     return this.fenced(call, handover)
   }
 
-  /** The options for a write that keeps no other deploy waiting. */
+  /** Adds the fencing token to call options, without claiming the stack. */
   fenced(call: Call, handover?: readonly string[]): Call {
     const { stack, place } = this.#attempt
     return withFence(
@@ -125,14 +138,14 @@ export class OpenRelease {
     if (place !== undefined) await releasesOver(this.#flow.calls).leave({ stack, since, place, ...o }, this.#lastCall)
   }
 
-  /** Call before a long wait. Lets other deploys in, so that a fix need not wait for a rollout that hangs. */
+  /** Releases the claim. Call it before a long wait, so that a deploy with a fix need not wait for a rollout that hangs. */
   async rest(stage: Exclude<ReleaseStage, 'writing'>): Promise<void> {
     if (this.#ref === undefined || this.#stage !== 'writing') return
     try {
       await releasesOver(this.#flow.calls).report({ ...this.#ref, stage }, this.#flow.call)
       this.#stage = stage
     } catch {
-      // The wait outlasts a lost quorum, and the last report makes up for this one.
+      // Ignored, because the wait must survive a loss of quorum. The final report makes up for this one.
     }
   }
 
@@ -144,7 +157,7 @@ export class OpenRelease {
 
   async fail(error: unknown): Promise<void> {
     const isAborted = isSkeinError(error, 'ERR_SKEIN_ABORTED')
-    // The cluster goes on with what was written, so the caller's own timeout is no result.
+    // The cluster continues to roll out what was written, so the caller's own timeout is not recorded as the outcome.
     const isOutOfTime = isOneOf(error, timeoutCodes) && (this.#flow.remainingMs ?? Infinity) < lastReportWithinMs
     if ((isAborted || isOutOfTime || isPromotionError(error)) && this.#stage === 'written') return
     const outcome = isAborted ? 'interrupted' : isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') ? 'superseded' : 'failed'

@@ -1,6 +1,9 @@
 /**
- * Decides how a takeover ends whose release was overtaken by `docker stack deploy` or by an older client. Those submit no release
- * that could inherit it. Pure.
+ * In a "takeover", a deploy stops a service ("sets it aside") so that a successor can use its volume or port. If a later deploy
+ * interrupts it, that deploy normally inherits the takeover, but `docker stack deploy` and older clients cannot.
+ *
+ * For those cases, this decides whether to restart the stopped service, remove it or its failed successor, or wait. A "rival" is
+ * a service that cannot run together with the stopped one, and is "proven" once its version is known to work.
  */
 
 import { isCurrent } from '../../../control/orchestrator/index.js'
@@ -27,7 +30,10 @@ interface Instant {
   readonly wallMs: number
 }
 
-/** Docker's client sends its services one by one, and does not say when it has finished. */
+/**
+ * How long the stack must be unchanged before acting. Docker's client sends its services one by one, and does not signal when it
+ * has finished.
+ */
 const quietMs = 20_000
 const wait: TakeoverAction = { type: 'wait' }
 
@@ -77,7 +83,7 @@ function endingOf(
     const isAllowed = submitter.key === undefined || rejectionOfKey(view, submitter.key.id, wallMs) === undefined
     return isPruned && isAllowed ? { type: 'remove', service } : undefined
   }
-  // As in the release itself, only a successor that it has created, and that has never worked, makes way again.
+  // As in the release itself, a successor is removed again only if the release created it and it has never worked.
   const { untried = [] } = unfinishedTakeovers(view, release, release.run).find((each) => each.name === name) ?? {}
   const hasFailed = (rival: Service): boolean =>
     untried.includes(rival.spec.name) && lastGood(rival.kept) === undefined && verdictOnReplaced(view, rival, nowMs) === 'failed'

@@ -1,4 +1,7 @@
-/** A deploy's place in the line of its stack's deploys. `protocol/store/resources/release/fence-ops` has the rules. */
+/**
+ * Orders concurrent deploys of a stack. Each deploy starts by taking a sequence number, its "place in line". Once a later deploy
+ * has written, the cluster rejects the writes of earlier ones. `protocol/store/resources/release/fence-ops` has the rules.
+ */
 
 import { isSkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'

@@ -1,4 +1,10 @@
-/** Carries out one step of a release through the control API. The leader and, below feature level 7, the client both use this. */
+/**
+ * Executes one step of a release (a stack deploy) through the control API. It runs on the leader, or in the client below feature
+ * level 7.
+ *
+ * A step changes one service or waits; a `prove` step waits until the new versions work. `found` is a service as it was before
+ * the deploy. A "takeover" stops a service to make way for its successor, and after a failure "restoring" steps undo that.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
@@ -42,7 +48,7 @@ export interface StepContext {
 
 type ServiceStep = ReleaseStep & ServiceAction
 
-/** The verdicts of one failure share this many bytes, because they must fit in a command. */
+/** The total size of the per-service errors of one failure, which must fit in a Raft command. */
 const verdictBytesMax = 64_000
 
 /** Resolves with the service that the step has written or removed. `scale`, `serve` and `end` are left to the caller. */
@@ -113,7 +119,7 @@ async function prove(
     names.map(async (name) => ({ name, createdAt: (await read(flow, name))?.createdAt ?? new Date(0) })),
   )
   const olderThan = (service: Service) => old.filter(({ createdAt }) => createdAt < service.createdAt)
-  // A service that is newer than one that gives way may be its successor, and so must pass its whole monitor period.
+  // A service that is newer than one being replaced may be its successor, and so must pass its whole monitor period.
   await outcomes.wait((service) => ({
     ...goalIn(versions, service, outcomes.services),
     ...(olderThan(service).length > 0 && { awaitsProof: true }),
@@ -166,7 +172,10 @@ function hasWaited({ steps, results }: RunProgress): boolean {
   return steps.slice(0, results.length).some(isMigrationStep)
 }
 
-/** The wait for a migration may have been long. What was changed meanwhile is kept, where it would otherwise fail the release. */
+/**
+ * Writes an update that was held back for a migration. That wait may have been long, so changes made meanwhile are merged in
+ * instead of failing the release.
+ */
 async function writeHeld(context: StepContext, step: ServiceStep, found: FoundService): Promise<Service | undefined> {
   const { flow, planner, outcomes, run } = context
   // The release's own earlier writes are not an operator's changes.
@@ -208,7 +217,10 @@ function read(flow: Workflow, ref: string): Promise<Service | undefined> {
   })
 }
 
-/** The rollback of an earlier deploy's failed version must not reject the deploy that brings the fix. */
+/**
+ * Replaces the spec, and retries if the only conflict is the rollback of an earlier deploy's failed version. That must not reject
+ * the deploy that brings the fix.
+ */
 async function replace(flow: Workflow, current: FoundService, spec: ServiceSpec, call: Call): Promise<Service> {
   const { services } = flow.cluster
   return await services.replace(current.id, spec, current.version, call).catch(async (error: unknown) => {
@@ -240,6 +252,7 @@ async function withLostRoutes({ flow, planner }: StepContext, spec: ServiceSpec)
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'routes', reason: 'changed' })
 }
 
+/** Runs a write with the deploy's fencing token, so that it is rejected if a later deploy has written. */
 async function fenced<T>(
   { flow, planner, release }: StepContext,
   step: ServiceStep,

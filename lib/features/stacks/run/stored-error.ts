@@ -1,4 +1,4 @@
-/** Errors in the record of a release. Pure. */
+/** Converts errors to and from the size-limited plain data in which the cluster stores the failure of a stack deploy. */
 import { type ErrorCode, type ErrorDetail, messageOf, SkeinError } from '../../../base/errors.js'
 import { encode } from '../../../base/wire/codec.js'
 import type { StoredError } from '../../../model/stacks/release-run.js'

@@ -1,4 +1,8 @@
-/** Turns a client's submission into the record that the leader executes. Pure. */
+/**
+ * Runs on the leader. Checks a client's submitted deploy against the current store, and turns it into the "intent" (one action
+ * for each service) from which its steps are planned. The deploy also inherits the unfinished "takeovers" of the previous one:
+ * services that were stopped to make way for a successor that has not worked yet.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { levelOf } from '../../../model/level.js'
@@ -22,7 +26,8 @@ import { rejectStopped } from '../../../protocol/store/resources/service/stopped
 import type { StoreView } from '../../../protocol/store/view.js'
 
 /**
- * What restoring writes is read from the store and never taken from the caller, because it is written even after a revocation.
+ * The specs to restore after a failure are read from the store, never taken from the caller, because they are written even if the
+ * caller's key has been revoked.
  * @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a service has changed since the client read it; ERR_SKEIN_INVALID_OPTION
  */
 export function submittedIntent(view: StoreView, release: Release, input: MethodParams<'releases.submit'>): ReleaseIntent {
@@ -47,7 +52,7 @@ export function submittedIntent(view: StoreView, release: Release, input: Method
     }
     const found = foundIn(view, name, release.namespace)
     if (found && service?.stopped && action !== 'prune') {
-      // The stop may be newer than the client's reading, and older clients know of no stops.
+      // The service may have been stopped after the client read it, and older clients do not support stopped services.
       if (starts && service.version === seen?.version) return [{ name, action, ...(spec && { spec }), found, starts }]
       if (starts || action === 'write') rejectStopped(service)
       return [{ name, action: 'leave', found, staysStopped: true }]

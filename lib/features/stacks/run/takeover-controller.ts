@@ -1,4 +1,8 @@
-/** Starts or removes the services that an overtaken release has left stopped. */
+/**
+ * Runs on the leader, and finishes abandoned "takeovers". In a takeover, a deploy stops a service to make way for its successor.
+ * If a later deploy interrupts it without inheriting that work, this controller restarts the stopped service, or removes it or
+ * its failed successor.
+ */
 
 import { nanoid } from 'nanoid'
 import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'

@@ -1,4 +1,7 @@
-/** Reads the configuration files that a stack gives to its services, such as alert rules. */
+/**
+ * Reads the configs and mounted configuration files of a stack's services, such as alert rules, so that a deploy can search them
+ * for Swarm's container labels, which skein does not set.
+ */
 
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'

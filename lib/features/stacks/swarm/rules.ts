@@ -1,4 +1,7 @@
-/** The ways in which a file behaves differently than under `docker stack deploy`, each with the edit that deals with it. Pure. */
+/**
+ * Detects where a stack file behaves differently in skein than under `docker stack deploy`. Each rule inspects one service, and
+ * returns messages that describe a difference and the edit that deals with it.
+ */
 
 import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -181,7 +184,7 @@ function fieldsWith(template: RegExp, { task: { env = {}, container } }: Service
   return texts.flatMap(([name, text]) => (template.test(text) ? name : [])).join(', ')
 }
 
-/** Each node chooses its own subnet with its first task, so a command has to stand for the address. */
+/** Each node chooses the network's subnet when its first task starts, so the hint gives a command that looks up the DNS address. */
 function attachableNetworks({ spec, origin }: RuleSubject): readonly string[] {
   return [...origin.networks().values()]
     .filter(({ name, isAttachable }) => isAttachable && spec.task.networks?.includes(name))

@@ -1,4 +1,7 @@
-/** Rejects unsupported templates in `hostname` and `driver_opts`. The loader cannot, because deployed services may have them. Pure. */
+/**
+ * Rejects unsupported `{{...}}` templates in `hostname` and `driver_opts`. The check runs at deploy time instead of in the file
+ * loader, because templates that deployed services already have must still be accepted.
+ */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'

@@ -1,4 +1,8 @@
-/** Compares the list of copies with what one node's engine has. Pure. */
+/**
+ * Reconciles the store's records of data copies (snapshots and other retained volume data) with the volumes in one node's Docker
+ * engine. A snapshot has kind `copy`, and an empty companion volume whose label holds its metadata, from which a lost record can
+ * be rebuilt. The `spare.*` operations change these records.
+ */
 
 import * as v from 'valibot'
 import {
@@ -26,7 +30,7 @@ import type { StoreView } from '../../../protocol/store/view.js'
 import type { EngineVolume } from '../../../runtime/drivers/engine-store.js'
 import { snapshotLocationsOf } from '../transfers/locations.js'
 
-/** An engine's response. It says nothing about records that were written or deleted since the question. */
+/** An engine's list of volumes. It cannot be compared with records that have changed since it was requested. */
 export interface SnapshotInventory {
   readonly node: string
   readonly volumes: readonly Pick<EngineVolume, 'name' | 'labels'>[]
@@ -53,8 +57,9 @@ const metadataSchema = v.pipe(
 )
 
 /**
- * The listed data copies of which the engine has no volume. An engine that has started without its disk has none either. A copy
- * returns by its metadata, but any other record goes only if the engine still has other data that the tables expect there.
+ * The recorded copies whose volumes the engine lacks. An engine that started without its disk lacks them too. A snapshot's record
+ * can be rebuilt from its metadata, so it always counts; other copies count only if the engine still has some of its expected
+ * data.
  */
 export function missingCopies(view: StoreView, inventory: SnapshotInventory): readonly DataCopy[] {
   const names = new Set(inventory.volumes.map(({ name }) => name))
@@ -64,7 +69,7 @@ export function missingCopies(view: StoreView, inventory: SnapshotInventory): re
     inventory.volumes.some(({ name }) => volumeOwnerOf(view, name)?.node === inventory.node)
   return settled.filter((copy) => {
     const locations = snapshotLocationsOf(copy)
-    // The list of volumes leaves out the slots' own.
+    // The engine's list omits the volumes that skein creates for image VOLUMEs and anonymous mounts.
     const isMissing =
       locations.length > 0 &&
       !copy.names.some(isSlotVolume) &&
@@ -73,7 +78,10 @@ export function missingCopies(view: StoreView, inventory: SnapshotInventory): re
   })
 }
 
-/** Metadata that complete copies still lack. Copies of release 0.5.0 get theirs too. An undo copy's time is set when its restore ends. */
+/**
+ * The metadata to write for complete snapshots that lack it, including those of skein 0.5.0. The undo snapshot of a restore waits
+ * until the restore ends, which sets its expiry.
+ */
 export function missingMetadata(
   view: StoreView,
   inventory: SnapshotInventory,
@@ -97,7 +105,7 @@ export function outdatedMetadata(view: StoreView, inventory: SnapshotInventory):
   return metadataIn(view, inventory).flatMap(({ id, note }) => (pins.get(id) === !note.isPinned ? metadataVolumeOf(id) : []))
 }
 
-/** Lists the copies that the tables lack, or have under a lost node or an earlier namespace. */
+/** The operations that record snapshots which the store lacks, or lists under a lost node or an earlier namespace. */
 export function foundOps(view: StoreView, inventory: SnapshotInventory, copiesMax = Infinity): readonly Op[] {
   const byCopy = metadataIn(view, inventory).map(({ id, hasData, note: { clusters: _, isPinned, ...metadata } }): Op[] => {
     const known = view.dataCopy(id)
@@ -109,7 +117,7 @@ export function foundOps(view: StoreView, inventory: SnapshotInventory, copiesMa
         : holder === undefined || (holder === inventory.node && namespace !== undefined && known.namespace !== namespace)
     if (!hasData || !hasChanged) return []
     const found: Op = { op: 'spare.found', id, node: inventory.node, ...metadata }
-    // Metadata may lag, so a record knows better whether its snapshot is pinned now.
+    // Metadata may be out of date, so its pin applies only if there is no record.
     const pins = isPinned && known === undefined && metadata.undoUntilMs === undefined && levelOf(view.cluster) >= pinsLevel
     return pins ? [found, { op: 'spare.pin', id, isPinned }] : [found]
   })
@@ -119,7 +127,7 @@ export function foundOps(view: StoreView, inventory: SnapshotInventory, copiesMa
     .flat()
 }
 
-/** The empty volumes whose copies were deleted behind the cluster's back. */
+/** The metadata volumes whose snapshots were deleted outside skein. */
 export function orphanedMetadata(view: StoreView, inventory: SnapshotInventory): readonly string[] {
   return metadataIn(view, inventory).flatMap(({ id, hasData }) => (hasData || view.dataCopy(id) ? [] : metadataVolumeOf(id)))
 }
@@ -129,7 +137,7 @@ export function knownCopies(view: StoreView): readonly string[] {
   return [...Array.from(view.dataCopies(), ({ id }) => id), ...[...view.transfers()].filter(isActive).flatMap(legIdsOf)]
 }
 
-/** True for a metadata volume, and for the volume of a copy that is known or has one. */
+/** True for a metadata volume, and for a snapshot volume that has either a record or a metadata volume. */
 export function isDescribed(known: ReadonlySet<string>, volume: string, volumes: SnapshotInventory['volumes']): boolean {
   const id = volume.slice(copyPrefix.length)
   return volume.endsWith(metadataSuffix) || known.has(id) || volumes.some(({ name }) => name === metadataVolumeOf(id))
@@ -153,7 +161,10 @@ function metadataIn(view: StoreView, { volumes }: SnapshotInventory) {
   })
 }
 
-/** A restore writes where the metadata says. So it names one namespace, and only paths of the host that a service has bound. */
+/**
+ * Validates metadata, because a restore writes to the locations in it. It must name a single namespace, and only host paths that
+ * the cluster has on record.
+ */
 function isPlausible(view: StoreView, { names, sources }: Pick<DataCopy, 'names' | 'sources'>): boolean {
   const isAllowed = (name: string): boolean => view.volume(name) !== undefined || volumeNameForm.test(sourceOf(name))
   const scopes = new Set(names.map((name) => scopeOf(ownerOfData(name))))

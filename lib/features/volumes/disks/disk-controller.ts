@@ -1,3 +1,8 @@
+/**
+ * Runs on the leader, and polls each node for the sizes of its volumes, which quotas need, and for the snapshots ("copies") that
+ * it still has. A "hold" keeps a service's tasks from starting on a node, because it has exceeded its quota or was filling the
+ * disk.
+ */
 import { messageOf } from '../../../base/errors.js'
 import {
   type ControllerDeps,
@@ -29,13 +34,15 @@ interface DiskDeps extends ControllerDeps {
   readonly engines: NodeEngines
 }
 
-/** A writer passes its quota by what it writes in this time. A shorter time costs more entries in the log. */
+/**
+ * The measuring interval. A task can exceed its quota by what it writes in this time, but a shorter one costs more Raft entries.
+ */
 const roundMs = 5_000
-/** For the copies, and for the sizes on a node that has no known data. */
+/** The interval for checking snapshots, and for measuring a node that has no known data. */
 const slowRoundMs = 30_000
-/** Gathers the changes that call for a round. */
+/** Changes within this time share one round. */
 const gatherMs = 50
-/** The rest follows in the next round. */
+/** The most rediscovered snapshots to record at once. The rest follow in the next round. */
 const foundAtOnceMax = 100
 
 /** Keeps the recorded sizes and the list of copies in step with the engines. A node that does not respond changes nothing. */
@@ -102,7 +109,7 @@ export class DiskController {
         throw error
       }
       logger.debug({ chore: key, error: messageOf(error) }, "a node's disk could not be checked")
-      // The first question after a change must not be lost for a whole slow round.
+      // Retry the first check after a change soon, instead of after the slow interval.
       if (last?.state !== state) this.#visits.set(key, { atMs: clock.now() - everyMs + roundMs, state })
     }
     this.loop.spawn(key, () => {
@@ -140,7 +147,8 @@ export class DiskController {
     const question = { sources: bindings.map(sourceOf), clusters: lineageOf(store.view()), isAwaited }
     const report = await engines.call(node, 'measureData', question, engineCallTimeoutMs, this.loop.signal)
     await this.loop.submit(measuredOps(store.view(), node, bindings, report, store.time.now()))
-    // The node itself holds these tasks back, and cannot say why.
+    // The node itself keeps the tasks of a service that was filling its disk from starting, but cannot report why. Record the
+    // reason for it.
     const waiting = report.fillers.length === 0 ? [] : [...store.view().tasksOfNode(node)]
     await this.loop.submit(
       waiting.flatMap((task) => {

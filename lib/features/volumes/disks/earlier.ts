@@ -1,4 +1,7 @@
-/** Finds the data of earlier namespaces of one name, and gives it back. Pure. */
+/**
+ * Finds volumes and snapshots that belong to an earlier namespace: one whose id no longer exists, even if its name does.
+ * `skein namespace create --adopt` gives that data back.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import type { EngineResponse } from '../../../control/manager/engines/engines.js'
@@ -15,7 +18,7 @@ interface Trace {
   readonly nodeName: string
 }
 
-/** What the tables know: measured volumes, and copies. */
+/** The measured volumes and the snapshots in the store. */
 function recordedTraces(view: StoreView): readonly Trace[] {
   return [
     ...[...view.disks()].flatMap(({ node, sizes }) =>
@@ -50,7 +53,8 @@ function including(items: readonly string[], item: string): readonly string[] {
 }
 
 /**
- * Binds each volume of the earlier namespace that only one engine has. A deploy asks about the others.
+ * Records the node of each volume of the earlier namespace that only one engine has. For the others, a deploy asks the user to
+ * choose.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION
  */
 export function adoptOps(

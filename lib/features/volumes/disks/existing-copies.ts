@@ -3,10 +3,13 @@ import type { DataCopy } from '../../../model/data/transfer.js'
 import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { missingCopies } from './copies.js'
 
-/** The copies of a slower engine count as present. */
+/** If an engine takes longer, its copies are assumed to exist. */
 const responseTimeoutMs = 1_000
 
-/** Leaves out the copies that were deleted from their engines since the controller's last round. */
+/**
+ * Asks the engines which of these snapshots and other data copies still exist. The records are reconciled only periodically, so
+ * they may list some that were deleted outside skein.
+ */
 export async function existingCopies(
   { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   before: readonly DataCopy[],

@@ -1,4 +1,7 @@
-/** Explains why a task may not write on its node. Pure. */
+/**
+ * Messages and helpers for write holds. A hold keeps a service's tasks from starting on a node, because its namespace is over its
+ * volume quota, or because it was filling that node's disk.
+ */
 import { formatMemory } from '../../../base/text/size-text.js'
 import type { WriteHold } from '../../../model/nodes/disk.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
@@ -17,7 +20,7 @@ export function excessOf(view: StoreView, namespace: string, disks?: readonly No
   return `the volumes of namespace ${namespace} hold ${formatMemory(used)}, and its quota volumeBytes is ${formatMemory(limit)}`
 }
 
-/** Such a job may start over the quota, because it is the way to delete files. */
+/** True for a one-off job without restarts. It may start despite an exceeded quota, because that is how users delete files. */
 export function mayCleanUp({ spec }: Service): boolean {
   return isOneOff(spec) && spec.restart?.when === 'none'
 }

@@ -1,4 +1,8 @@
-/** Finds namespaces over their quota, writers that filled a disk, and the data of earlier namespaces. Pure. */
+/**
+ * The built-in alerts ("problems") about disk usage: namespaces over their quota, services that were filling a disk ("fillers"),
+ * unmeasured volumes, and data left by earlier namespaces. The `find*` functions raise them, and the `endOf*` functions decide
+ * how an alert that is no longer found was resolved.
+ */
 
 import { type FoundProblem, joinNonEmpty, type ProblemContext, type ProblemId } from '../../../control/manager/problem-context.js'
 import {
@@ -81,7 +85,7 @@ export function endOfUnmeasured(context: ProblemContext, name: string): ProblemO
   return nodeOutcome(context, node, () => unknownBecause('no size has been reported'))
 }
 
-/** A quota counts data without a size as empty. */
+/** Reports volumes without a measured size, because a quota counts them as empty. */
 export function* findUnmeasured({ view }: ProblemContext): Generator<FoundProblem> {
   for (const [id, names] of bindingsByNode(view)) {
     const node = view.node(id)
@@ -119,7 +123,7 @@ function quotaProblemId(namespace: string): ProblemId {
   return `volumeBytes/${namespace}`
 }
 
-/** These are problems of the cluster, because the present namespace of that name may be a stranger's. */
+/** These alerts have no namespace scope, because the current namespace of that name may belong to another tenant. */
 export function* findEarlierData({ view }: ProblemContext): Generator<FoundProblem> {
   for (const [name, all] of earlierData(view))
     for (const { id, volumes, nodeNames } of all)

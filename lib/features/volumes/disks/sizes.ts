@@ -1,4 +1,7 @@
-/** Turns a node's report into recorded sizes, and stops the writers whose data grows over their namespace's quota. Pure. */
+/**
+ * Turns a node's disk report into store operations, for the leader. They record the volume sizes, and stop the tasks whose data
+ * grew while their namespace is over its quota. A "hold" then keeps those services from starting again on the node.
+ */
 
 import { isMeantToRun } from '../../../control/orchestrator/task-predicates.js'
 import { isPath, sourceOf, waitsForData } from '../../../model/data/volume.js'
@@ -17,15 +20,18 @@ import { excessOf, mayCleanUp } from './holds.js'
 interface Reading extends DataSize {
   readonly writers: readonly string[]
   readonly idleTasks: readonly string[]
-  /** What the tables have. */
+  /** The size that the store has recorded. */
   readonly was: { readonly sizeBytes: number; readonly atMs: number } | undefined
 }
 
-/** Without a quota, smaller changes are not worth an entry in the log. */
+/** Without a quota, a change below this fraction is not worth a Raft entry. */
 const recordedChangeMin = 0.01
 /** A new volume takes some blocks before anything is written. */
 const emptyBytes = 64 * 1_024
-/** A first size is growth only for a service this young. Older data gets a first size after a move, or a restore of the cluster. */
+/**
+ * A first measurement counts as growth only if the service is younger than this. Older data is also measured afresh after a move,
+ * or a restore of the cluster.
+ */
 const youngMs = 120_000
 
 /** By node, the names of the bindings that have data there. */
@@ -38,7 +44,7 @@ export function bindingsByNode(view: StoreView): ReadonlyMap<string, readonly st
   return names
 }
 
-/** @param bindings Those about which the node was asked. */
+/** @param bindings The names of the volumes and directories that the node was asked to measure. */
 export function measuredOps(
   view: StoreView,
   node: string,
@@ -74,7 +80,10 @@ export function measuredOps(
   return isSame ? ops : [{ op: 'disk.measured', node, changed, gone, holds }, ...ops]
 }
 
-/** An unknown size keeps its recorded value. What a transfer writes or has left is a data copy, and no volume. */
+/**
+ * An unknown size keeps its recorded value. Data that a move or restore is writing, or has left behind, does not count as a
+ * volume.
+ */
 function readingsOf(view: StoreView, node: string, bindings: readonly string[], { data }: DiskReport): readonly Reading[] {
   const recorded = new Map(view.disk(node)?.sizes.map((size) => [size.name, size]))
   const bySource = new Map<string, string[]>()
@@ -94,7 +103,7 @@ function isWorthNoting(view: StoreView, { name, sizeBytes, was }: Reading): bool
   return was === undefined || Math.abs(sizeBytes - was.sizeBytes) > share * was.sizeBytes
 }
 
-/** Ended tasks count too, because a short job may never run while its node is asked. */
+/** Finished tasks count too, because a short job may run entirely between two measurements. */
 function stopWriters(
   view: StoreView,
   node: string,

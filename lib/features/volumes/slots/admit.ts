@@ -1,4 +1,8 @@
-/** The part of an admission that gives a task its slot's own volumes. */
+/**
+ * Before a node creates a task's container, it asks the leader for admission. This part chooses the task's "slot volumes": those
+ * that skein creates for the image's VOLUMEs and for anonymous mounts, and tracks for each replica slot. It keeps a task from
+ * starting without a database that is in one of them.
+ */
 
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
@@ -21,13 +25,19 @@ import { inspectionOps, isCandidate } from './survey.js'
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
 export type SlotAdmission =
-  /** Without `volumes`, the node chooses. */
+  /** The task may start. `volumes` maps container paths to volume names; without it, the node chooses them. */
   | { readonly type: 'go'; readonly volumes?: Readonly<Record<string, string>>; readonly ops: readonly Op[] }
-  /** The task would start without its database, which these operations bind. */
+  /**
+   * The task must be rescheduled, because it would start without its database. The operations tie the slot to the database's
+   * node.
+   */
   | { readonly type: 'displace'; readonly ops: readonly Op[] }
   | { readonly type: 'refuse'; readonly why: string }
 
-/** An inspection may start a container. A slower node does not hold up the task, and its volume is retired. */
+/**
+ * An inspection may start a container. If the node takes longer, the task starts anyway, and the old volume is retired (set aside
+ * for a restore).
+ */
 const inspectTimeoutMs = 2 * lookUpMs
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the node's engine does not answer */
@@ -74,7 +84,7 @@ export async function admitSlotVolumes(
   }
 }
 
-/** The routine inspections are seconds apart, and a database may have appeared since the last. */
+/** Checks the volume for a database now, because one may have appeared since the last periodic inspection. */
 async function databaseOps({ store, engines }: Deps, binding: VolumeBinding): Promise<readonly Op[]> {
   const owner = engines.nodes().filter(({ id }) => id === volumeOwnerOf(store.view(), binding.name)?.node)
   const [response] = await engines.callAll(

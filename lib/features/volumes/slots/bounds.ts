@@ -1,4 +1,8 @@
-/** Keeps the retired volumes that expire within their bounds. Those to which a slot may return are never deleted early. Pure. */
+/**
+ * Decides which retired volumes are deleted before they expire, to limit their number and disk usage. A retired volume is an
+ * image's VOLUME or an anonymous volume that its replica no longer uses, and that is kept for a restore. Those without an expiry,
+ * to which a replica may still return, are never deleted early.
+ */
 
 import { withoutEngineName } from '../../../model/data/slot-volume.js'
 import type { DataCopy } from '../../../model/data/transfer.js'
@@ -15,10 +19,13 @@ export interface Eviction {
 }
 
 const diskShare = 0.1
-/** Time to undo a mistaken removal of a large database. It needs no new space, and a disk that runs low frees it. */
+/**
+ * The disk share applies only after this time, so that the mistaken removal of a large database can be undone. Keeping it takes
+ * no extra space, and a node deletes it if its disk runs low.
+ */
 const graceMs = 86_400_000
 
-/** The measured ones, oldest first. */
+/** The retired volumes that have an expiry and have been measured, oldest first. */
 export function expiringIn(view: StoreView): readonly DataCopy[] {
   const all = [...view.dataCopies()].filter(
     (copy) => copy.retired?.diskBytes !== undefined && copy.expiresAtMs !== undefined && !copy.isDropped,
@@ -81,7 +88,10 @@ export function inOrderOfEviction(copies: readonly DataCopy[]): readonly DataCop
   return ranked.sort((a, b) => b.storedBytes - a.storedBytes).map(({ copy }) => copy)
 }
 
-/** A volume that exceeds the limit by itself goes first, because no other deletion could make room for it. */
+/**
+ * The volumes to delete so that the group fits the limit. Any that exceeds it alone goes first, because no other deletion could
+ * help.
+ */
 function beyond(group: readonly DataCopy[], limitBytes = Number.POSITIVE_INFINITY): readonly DataCopy[] {
   const surplus = group.filter(({ sizeBytes }) => sizeBytes > limitBytes)
   const fitting = group.filter(({ sizeBytes }) => sizeBytes <= limitBytes)

@@ -1,4 +1,8 @@
-/** Chooses the volume that a task gets for a VOLUME of its image, or for an anonymous volume. Pure. */
+/**
+ * Chooses the Docker volume that a task gets for a VOLUME of its image, or for an anonymous mount: an earlier volume of the same
+ * replica slot on that node, or a new one. A "binding" is the cluster's record of a volume in use, and a "retired" volume is one
+ * that was set aside for a restore.
+ */
 
 import { digestOf, newVolumeName, type SlotVolumeKind, slotBindingName, withSortedKeys } from '../../../model/data/slot-volume.js'
 import type { DataCopy } from '../../../model/data/transfer.js'
@@ -53,7 +57,7 @@ export function isGivenUp(view: StoreView, copy: DataCopy): boolean {
   return copy.isDropped === true || copy.expiresAtMs !== undefined || isInUse(view, copy)
 }
 
-/** Returns the name of the volume's binding. A task that starts beside its predecessor gets a new volume. */
+/** Returns the name of the volume's binding. A task that starts while its predecessor still runs gets a new volume. */
 export function chooseVolume(view: StoreView, question: SlotVolumeQuery): string {
   const { task, spec, path, use, found } = question
   const slot = volumeSlotOf(task, spec)

@@ -1,3 +1,8 @@
+/**
+ * Runs on the leader, and manages "slot volumes": those that skein creates for an image's VOLUMEs and for anonymous mounts. A
+ * "survey" lists a node's slot volumes, and an "inspection" checks whether one is empty or holds a database, which ties its task
+ * to the node. A volume that is no longer used is "retired": kept for a restore.
+ */
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import {
   type ControllerLoop,
@@ -43,11 +48,14 @@ interface InspectionTimes {
 }
 
 /**
- * A database that is younger than `candidate` when its node dies is taken for other data, and its task fails over. An empty volume
- * raises no alert until an inspection finds data.
+ * `candidate` is the interval for volumes that may come to hold a database. If the node dies before an inspection has found the
+ * database, the task fails over without it. An empty volume raises no alert until an inspection finds data.
  */
 const inspectIntervalMs = { first: 1_000, candidate: 5_000, empty: 60_000 }
-/** A node with retired volumes may delete them for space, and a container may keep one from being measured. */
+/**
+ * Nodes with retired volumes are surveyed more often, because they may delete them for space. `awaited` is the first retry delay,
+ * as when a container keeps a volume from being measured.
+ */
 const surveyMs = { awaited: 2_000, withRetired: 30_000, other: 600_000 }
 const gatherMs = 200
 /** A full inspection walks all files. */
@@ -59,7 +67,7 @@ export class SlotVolumeController {
   readonly #deps: ControlDeps
   /** By node, when its last survey began, and for which state of the tables. */
   readonly #surveys = new Map<string, { readonly atMs: number; readonly state: string; readonly failures: number }>()
-  /** By node, the list of retired volumes that it has got. */
+  /** By node, the list of retired volumes that was last sent to it. */
   readonly #reported = new Map<string, string>()
   /** By binding, the first and the last inspection since a task was last given the volume. */
   #inspectionTimes = new Map<string, InspectionTimes>()

@@ -23,7 +23,7 @@ type Deps = Pick<ControlDeps, 'store' | 'engines'>
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export async function rejectDroppedDatabase(deps: Deps, service: Service | undefined, next: ServiceSpec): Promise<void> {
   const [view, { image }] = [deps.store.view(), next.task]
-  // Under a bare tag, the engine may have another image than the tasks will get.
+  // Without a digest, the engine's image may differ from the one that the tasks will get.
   if (service === undefined || !image?.includes('@') || image === service.spec.task.image) return
   const mounted = (next.task.mounts ?? []).map(({ target }) => posix.resolve(target))
   const bindings = slotVolumesOf(view, service).filter(({ name }) => !mounted.includes(pathOf(name)))

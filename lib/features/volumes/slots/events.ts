@@ -1,4 +1,7 @@
-/** The events that name a retired volume, and the command that brings it back. Pure. */
+/**
+ * Builds the cluster events about retired volumes, and the CLI command that restores one. A retired volume is an image's VOLUME
+ * or an anonymous volume that its replica no longer uses, and that skein keeps for a restore.
+ */
 
 import { slotVolumeOf } from '../../../model/data/slot-volume.js'
 import type { DataCopy } from '../../../model/data/transfer.js'

@@ -1,4 +1,7 @@
-/** Rejects a spec that mounts an empty volume or directory over a database in the image's VOLUME. */
+/**
+ * Rejects a service update that mounts an empty volume or directory over a database in the image's VOLUME, and explains how to
+ * copy the data. The new mount is called the `cover`. Runs on the leader.
+ */
 
 import { posix } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'

@@ -1,4 +1,8 @@
-/** Finds the binding, or the data copy, that a user means by `/skein-image/PATH@SERVICE.SLOT`. Pure. */
+/**
+ * Resolves the names by which users refer to slot volumes, `/skein-image/PATH@SERVICE.SLOT`. A slot volume is one that skein
+ * creates for a replica's image VOLUME or anonymous mount. Its record ("binding") has a longer name, which includes the Docker
+ * volume's.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { holdsCopy } from '../../../model/data/copy-volume.js'
@@ -52,8 +56,8 @@ export function mayBeFilled(view: StoreView, name: string): boolean {
 }
 
 /**
- * The copy as if it had been taken of `name`, or undefined if it holds no such data. A snapshot of a slot's earlier volume fits
- * its present one, and a retired volume fits any volume of its namespace.
+ * Returns the snapshot or retired volume relabelled as data of `name`, or undefined if it cannot be restored there. A snapshot of
+ * a slot's earlier volume fits its current one, and a retired volume fits any volume of its namespace.
  */
 export function takenOf(view: StoreView, copy: DataCopy, name: string): DataCopy | undefined {
   const fits =

@@ -1,4 +1,10 @@
-/** Decides from the tables alone when a slot's own volume is retired, and whether it holds its slot. Pure. */
+/**
+ * Plans the life cycle of slot volumes from the store alone. skein creates these for a replica's image VOLUMEs and anonymous
+ * mounts, and records each in an "automatic binding".
+ *
+ * A binding's `hold` is the reason why it ties the replica to its node, such as a database; a volume that does not is "loose". A
+ * volume that is no longer used is "retired": kept for a restore. Slot 0 stands for a global service.
+ */
 
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { type AutomaticBinding, retiredIdOf } from '../../../model/data/slot-volume.js'
@@ -60,7 +66,10 @@ export function retireOp(view: StoreView, { name, automatic }: VolumeBinding, ho
   return { op: 'slotVolume.retire', name, usedAtMs: automatic?.usedAtMs ?? 0, id, isMissed: false, ...how }
 }
 
-/** A move waits for a node that is down. If only loose volumes move, that would delay a failover. */
+/**
+ * Abandons a move of only loose volumes if its source node is down. It would otherwise wait for that node, and delay the
+ * failover.
+ */
 function opsOfTransfer(view: StoreView, { id, kind, names, from }: Transfer): readonly Op[] {
   const isLoose = names.every((name) => view.volume(name)?.automatic?.hold === 'transfer')
   const isLost = kind === 'move' && isLoose && view.node(from.node)?.state === 'down'
@@ -84,7 +93,10 @@ function opsOfBinding(view: StoreView, subject: Subject): readonly Op[] {
   return hold === undefined ? [] : [{ op: 'slotVolume.hold', name: binding.name, hold }]
 }
 
-/** Undefined if the slot's next task may get the volume. No task has it now. */
+/**
+ * How to retire a volume that no task is using, or undefined if the slot's next task may get it. `isMissed` raises an alert that
+ * the service runs without this data.
+ */
 function retirementOf(view: StoreView, subject: Subject): { expires: boolean; isMissed?: boolean } | undefined {
   const { binding, automatic, node } = subject
   const [service, slot, path] = [view.service(automatic.service), slotOf(binding.name), pathOf(binding.name)]
@@ -152,7 +164,7 @@ function isToBeBackedUp(view: StoreView, service: Service, { binding, automatic 
   return slot.slot > 0 && isCurrent && exists && ownVolumesOfTask(view, slot).includes(binding)
 }
 
-/** True once the slot's history leads to the volume's node, or if that node cannot run the slot's task anyway. */
+/** True once a task of the slot runs on the volume's new node, or if that node cannot run one anyway. */
 function hasArrived(view: StoreView, { binding, automatic, node }: Subject): boolean {
   const record = view.node(node)
   if (record === undefined || record.state === 'down' || record.availability === 'drain') return true

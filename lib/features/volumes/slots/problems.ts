@@ -1,4 +1,7 @@
-/** Finds the single replicas that run without the data of their image's VOLUME. Pure. */
+/**
+ * Raises a built-in alert ("problem") when a single-replica service has started without the data of its image's VOLUME, as after
+ * a failover. The old volume is "retired": still on its node, and restorable.
+ */
 
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered } from '../../../control/manager/problem-outcome.js'

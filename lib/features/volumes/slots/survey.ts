@@ -1,4 +1,8 @@
-/** Compares the records of slots' own volumes with what one node has. Pure. */
+/**
+ * Reconciles the store's records of slot volumes with what one node's Docker engine has. skein creates these volumes for a
+ * replica's image VOLUMEs and anonymous mounts. One in use has an "automatic binding", and one that is kept only for a restore is
+ * a "retired" `DataCopy`.
+ */
 
 import { imagePathLimits, slotBindingName } from '../../../model/data/slot-volume.js'
 import { type DataCopy, isActive } from '../../../model/data/transfer.js'
@@ -17,7 +21,7 @@ import { evictedEvent, retiredEvent } from './events.js'
 import { dropOp } from './plan.js'
 import { hasStarted, mayHoldDatabase, rivalsOf, slotOf, tasksAt, usersOf } from './volume-use.js'
 
-/** An engine's response. It says nothing about records that were written since the question. */
+/** An engine's list of slot volumes. It cannot be compared with records that were written since it was requested. */
 export interface SlotVolumeSurvey {
   readonly node: string
   readonly found: readonly FoundVolume[]
@@ -62,7 +66,10 @@ export function surveyOps(view: StoreView, { node, found, before }: SlotVolumeSu
   ]
 }
 
-/** False for a path that the log does not store. The node chooses such a volume, and it is deleted with its slot. */
+/**
+ * False if the volume exceeds the store's limits on paths. The node chooses such a volume itself, and it is deleted with its
+ * slot.
+ */
 export function isRecordable(view: StoreView, { service: id, slot, path }: FoundVolume): boolean {
   const spec = view.spec(id, view.service(id)?.specVersion ?? 0)
   const count = spec === undefined || slot === 0 ? 0 : view.slotVolumes(scopedServiceOf(spec), slot).length
@@ -128,7 +135,10 @@ export function inspectionOps(view: StoreView, binding: VolumeBinding, { state, 
   return database !== undefined && isCandidate(view, binding) ? [...ops, { op: 'slotVolume.hold', name, hold: 'database' }] : ops
 }
 
-/** True for a loose volume that would hold its slot if it had a database. An outdated one of the same slot must not. */
+/**
+ * True for a volume that does not tie its slot to its node yet, but would if it had a database. An outdated volume of the same
+ * slot never does.
+ */
 export function isCandidate(view: StoreView, binding: VolumeBinding): boolean {
   const service = binding.automatic?.hold === 'none' ? view.service(binding.automatic.service) : undefined
   if (service === undefined || !mayHoldDatabase(view, binding)) return false
@@ -138,7 +148,7 @@ export function isCandidate(view: StoreView, binding: VolumeBinding): boolean {
   return isOfLastRun || (rivals.length === 0 && last.node === volumeOwnerOf(view, binding.name)?.node)
 }
 
-/** Deletes a retired volume that is empty, and records the size of any other. No container may have it any more. */
+/** Deletes a retired volume that is empty, and records the size of any other. Call it only once no container uses the volume. */
 export function measuredOps(view: StoreView, node: string, copy: DataCopy, inspection: VolumeLook): readonly Op[] {
   const {
     id,

@@ -1,4 +1,7 @@
-/** What the tables say about the use of a slot's own volume. Pure. */
+/**
+ * Store queries about which tasks use a slot volume: one that skein creates for an image's VOLUME or an anonymous mount, and
+ * tracks for each replica slot. Slot 0 stands for a global service.
+ */
 
 import { isMeantToRun, nodeIsGone } from '../../../control/orchestrator/task-predicates.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
@@ -17,9 +20,10 @@ export function hasLostItsSlot(view: StoreView, { service: id, slot, path }: Omi
   const service = view.service(id)
   const mode = service && view.spec(id, service.specVersion)?.mode
   if (service === undefined || mode === undefined) return true
-  // The user takes such a VOLUME for a part of the named volume, which outlasts its slot.
+  // To the user, a VOLUME nested in a named volume is part of that volume, which outlasts its slot.
   if (path !== undefined && mountAround(path, service.spec.task.mounts) !== undefined) return false
-  // Below level 6 no slot is parked, so a stopped service and the autoscaler's keep all their data.
+  // A parked slot has been scaled away, but keeps its data. Below feature level 6 none is parked, so services at zero replicas
+  // and autoscaled services keep all their data.
   if (mode.replicas === 0 || service.autoscaled !== undefined || service.parked?.some((each) => each.slot === slot)) return false
   if (mode.isGlobal || [...view.tasksOfSlot(id, slot)].some(({ desired }) => desired !== 'remove')) return false
   if (slot > mode.replicas) return true
@@ -66,7 +70,7 @@ export function isAtWork(view: StoreView, task: Task): boolean {
   return hasStarted(task) && !isTerminal(task.observed) && isMeantToRun(task) && !nodeIsGone(view, task)
 }
 
-/** When a task last had the volume. Infinite while one is at work. */
+/** When a task last used the volume. Infinite while one is running. */
 export function lastUseOf(view: StoreView, binding: VolumeBinding): number {
   const ends = usersOf(view, binding).map((task) => {
     if (isAtWork(view, task)) return Number.POSITIVE_INFINITY
@@ -79,7 +83,7 @@ export function isSkipped({ spec }: Service, path: string): boolean {
   return mountBackupAt(spec, path)?.mode === 'skip'
 }
 
-/** True if no other replica can stand in for the task, and no job begins anew in it. */
+/** True for a service with at most one replica that is neither global nor a job. */
 export function isSingleReplica(view: StoreView, { id, specVersion, spec }: Service): boolean {
   const mode = view.spec(id, specVersion)?.mode
   return mode !== undefined && !mode.isGlobal && mode.job === undefined && (spec.autoscale?.max ?? mode.replicas) <= 1

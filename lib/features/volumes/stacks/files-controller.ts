@@ -1,4 +1,7 @@
-/** Lets the tasks of a stack start once its new node has their project files, however those got there. */
+/**
+ * Runs on the leader. After a stack in Compose mode changes nodes, its tasks wait for the project files that they mount. This
+ * controller polls the new node, and lets them start once the files are there, however they arrived.
+ */
 
 import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
@@ -23,7 +26,8 @@ export function projectFilesController(deps: FeatureDeps): ControllerLoop {
         for (const { path, inner } of projectPathsOf(view, record).filter((each) => record.awaited.includes(each.path))) {
           // An engine that does not respond is listed as a problem of its node.
           const state = await stateOfFiles(deps, node.id, path).catch(() => 'missing')
-          // The backup is about to fill an empty directory, and a restored volume may have created this one.
+          // If a backup is about to restore the path, its mere existence proves nothing: it may be empty, or have been created by
+          // a restored volume inside it.
           const isThere = record.inBackup?.includes(path) ? state === 'data' && inner.length === 0 : state !== 'missing'
           if (isThere) paths.push(path)
           else isWaiting = true

@@ -1,4 +1,8 @@
-/** The RPC methods that move a stack in Compose mode, and that restore its project files. */
+/**
+ * The managers' RPC handlers that move a stack in Compose mode, which runs on a single node, and that restore its project files:
+ * the read-only bind mounts from its project directory. A restore calls `stacks.openFiles`, then `stacks.feedFiles` for each
+ * chunk, and ends with an empty chunk.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
@@ -109,7 +113,10 @@ function stackNamed(view: StoreView, { namespace }: CallContext, name: string): 
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'stack', ref: name })
 }
 
-/** Only a service's mount gives the right to a path of the host. @throws {SkeinError} */
+/**
+ * The node to write the path on. Only a project path that a service mounts may be written.
+ * @throws {SkeinError}
+ */
 function writableNodeOf(view: StoreView, context: CallContext, stack: StackNode, path: string) {
   rejectWithoutHostPaths(view, context)
   if (!projectPathsOf(view, stack).some((each) => each.path === path))
@@ -123,7 +130,7 @@ function writableNodeOf(view: StoreView, context: CallContext, stack: StackNode,
   return node
 }
 
-/** A namespace's services may outlast the permission with which they were deployed. */
+/** Checks the permission again, because it may have been revoked since the services were deployed. */
 function rejectWithoutHostPaths(view: StoreView, { namespace }: CallContext): void {
   if (namespace === defaultNamespace || isAllowed('host-paths', view.namespace(namespace)?.allow)) return
   throw transferError(

@@ -1,4 +1,4 @@
-/** What a stack's move leaves on its node. */
+/** Finds the host paths and volumes that would stay behind if a stack in Compose mode moved to another node. */
 
 import { posix } from 'node:path'
 import { type PlaceKind, storageLocationsOf } from '../../../model/data/storage-locations.js'
@@ -24,7 +24,10 @@ export function hostPathsOf(view: StoreView, stack: StackNode) {
   })
 }
 
-/** Names the volumes that have no binding, such as those of an image on a node of an earlier release. */
+/**
+ * Describes the volumes that cannot move because the cluster has no record of them, such as an image's VOLUME on a node that runs
+ * an older version.
+ */
 export async function unmovedVolumesOf(deps: TransferDeps, stack: StackNode, node: string): Promise<readonly string[]> {
   const followers = membersOf(deps.store.view(), stack).filter(({ spec }) => stackConstraintOf(spec) !== undefined)
   const isVolume = (kind: PlaceKind): boolean => kind === 'image' || kind === 'compose-anonymous' || kind === 'per-node'

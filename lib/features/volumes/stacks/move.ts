@@ -1,4 +1,8 @@
-/** Prepares the move of a stack in Compose mode: checks the new node, copies the project files, and plans the move of the data. */
+/**
+ * Prepares, on the leader, the move of a stack in Compose mode to another node. It checks that node, copies the project files
+ * (read-only mounts from the project directory), and plans the transfer of the "bound" data: the volumes and writable directories
+ * whose node the cluster has recorded.
+ */
 
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { absenceOf, slotsOfStack, targetsFor, unsuitabilityOf } from '../../../control/orchestrator/volumes/targets.js'
@@ -65,7 +69,7 @@ export async function prepareMove(deps: FilesDeps, stack: StackNode, from: Node,
   const warnings = [...(await hostPathsLeft(deps, stack, from, to)), ...(await unmovedVolumesOf(deps, stack, from.id))]
   rejectLeaving(stack, request, warnings)
   const paths = projectPathsOf(view, stack)
-  // The plan's inspection of a bound directory creates the parents of that directory, so this one comes first.
+  // Check the project paths before planning the transfer, whose inspection of a bound directory creates that directory's parents.
   const states = await Promise.all(paths.map(({ path }) => stateOfFiles(deps, to.id, path)))
   warnings.push(
     ...(await checkPresentFiles(

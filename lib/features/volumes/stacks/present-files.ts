@@ -1,4 +1,7 @@
-/** Warns of the old project files on a stack's next node, in a recovery that must not stop for them. */
+/**
+ * When a recovery puts a stack in Compose mode on another node, that node may already have an outdated version of its project
+ * files. The recovery must not stop for that, so it only warns.
+ */
 
 import type { NodeRef } from '../../../model/data/transfer.js'
 import { shellName } from '../../../model/data/volume.js'
@@ -19,7 +22,7 @@ export function presentFileWarning(stack: StackNode, nodeName: string, path: str
   return `stack ${stack.stack} uses the ${path} that ${nodeName} already has, which lacks any edits made on ${stack.node}; to get it from a backup, rename it there, run \`skein volume restore ${shellName(path)} --from URL\`, and restart the stack`
 }
 
-/** The warnings for the stacks that follow this binding to a new node. */
+/** The warnings for the stacks that move to the new node along with this volume. */
 export async function warningsOfFollowers(deps: TransferDeps, binding: string, to: NodeRef): Promise<readonly string[]> {
   const [view, warnings] = [deps.store.view(), [] as string[]]
   for (const stack of stacksMayMove(view) ? composeStacks(view) : []) {

@@ -1,4 +1,7 @@
-/** Inspects the project files of a stack on a node, and reads them while its tasks run. */
+/**
+ * Lets the leader inspect and read the project files of a stack in Compose mode on a node, while its tasks run. Project files are
+ * the read-only bind mounts from the project directory.
+ */
 
 import { createHash, randomUUID } from 'node:crypto'
 import { formatMemory } from '../../../base/text/size-text.js'
@@ -16,7 +19,9 @@ export type FilesDeps = TransferDeps & { readonly bulk: BulkTransport }
 
 export const readFilesTimeoutMs = 30_000
 
-/** This file lies beside a path while skein writes it, so that an interrupted copy never passes for the whole. */
+/**
+ * A marker file that exists next to a path while skein writes it, so that an interrupted copy is never taken for a complete one.
+ */
 export function markerOf(path: string): string {
   return `${path}.skein-incomplete`
 }
@@ -27,7 +32,7 @@ export async function stateOfFiles({ engines }: TransferDeps, node: string, path
   const [own, marker] = await engines.call(node, 'inspectData', { sources }, readFilesTimeoutMs)
   if (own?.state === 'missing' || marker?.state === 'present') return 'missing'
   if (own?.state === 'present') return own.isEmpty ? 'empty' : 'data'
-  // Only a container sees what the peer's user cannot.
+  // The peer's user cannot read the path, so inspect it from a container.
   const inspections = await engines.call(node, 'lookAtData', { places: sources.map((source) => ({ source })) }, inspectTimeoutMs)
   return inspections[1]?.state === 'missing' ? (inspections[0]?.state ?? 'missing') : 'missing'
 }

@@ -1,4 +1,7 @@
-/** Writes project files to a node that lacks them. The node keeps the state of a write, so each piece may be a call of its own. */
+/**
+ * Writes the project files of a stack in Compose mode to a node that lacks them, for a move or a restore. The node keeps the
+ * session state, so each chunk may come from a separate RPC call.
+ */
 
 import { createHash } from 'node:crypto'
 import { feedBytesMax } from '../../../protocol/contract/data/transfers.js'
@@ -6,7 +9,7 @@ import { frameOf, framesOf, type MirrorChange } from '../../../runtime/files/mir
 import { transferError } from '../transfers/begin.js'
 import { type FilesDeps, markerOf, readFilesTimeoutMs } from './read-files.js'
 
-/** The second location of a write. */
+/** An empty file that marks the write as incomplete. Its path `1` is the index of its location in `places`. */
 const marker = {
   path: '1',
   type: 'file',
@@ -46,7 +49,7 @@ export class FilesWriter {
     return await this.#deps.bulk.write(offer, offset, [data], this.#signal)
   }
 
-  /** The marker goes in a second session, after the files are on the disk. */
+  /** Removes the marker in a second session, once the files are on disk. */
   async finish(offset: number): Promise<void> {
     await this.#complete(offset)
     const changes: MirrorChange[] = [

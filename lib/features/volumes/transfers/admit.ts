@@ -1,4 +1,8 @@
-/** Answers a node that is about to create a container: the leader compares the task's bindings with what the engines have. */
+/**
+ * Decides on the leader whether a node may create a task's container, so that no task starts on missing or wrong data. It
+ * compares the task's "bindings" (the records of which node has each volume or directory) with what the Docker engines have. The
+ * task may go ahead, wait, or be "displaced": ended and rescheduled. A "mark" is a fingerprint of the data.
+ */
 
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
@@ -121,12 +125,15 @@ function foldersReadBefore(view: StoreView, task: Task): readonly string[] {
   return paths.filter((path) => others.some((other) => foldersReadBy(view, other).includes(path)))
 }
 
-/** A task never waits for a loose volume. */
+/** The data to check. A task never waits for an image's VOLUME or an anonymous volume that does not tie it to a node. */
 function checkedDataOf(view: StoreView, task: Task): readonly SlotData[] {
   return dataOfTask(view, task).filter(({ name, binds }) => binds || !isSlotVolume(name))
 }
 
-/** A task must not take for its data what a transfer is writing, or has left behind. */
+/**
+ * Finds a mount whose location holds what a move or restore is writing, or has left behind. The task must not mistake that for
+ * its data.
+ */
 function occupiedData(view: StoreView, task: Task): { readonly name: string; readonly why: string } | undefined {
   for (const { name, source } of checkedDataOf(view, task)) {
     const occupant = occupantOf(view, task.node ?? '', source)

@@ -1,4 +1,7 @@
-/** Finds the volumes of a spec that an engine has already. */
+/**
+ * When a spec names a volume that already exists in a node's Docker engine, the cluster "adopts" it: it records that node, so
+ * that the tasks are scheduled where the data is. A "copy" here is one of several volumes of the same name on different nodes.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { type EngineResponse, lookUpMs, type NodeEngines } from '../../../control/manager/engines/engines.js'

@@ -1,4 +1,8 @@
-/** Turns an operator's request into the plan of a transfer, or refuses it. It asks the engines, and changes nothing. */
+/**
+ * Validates a request to move a volume, or to move it back, and builds the plan of that "transfer". Restores share the checks. It
+ * runs on the leader, queries the engines, and changes nothing. A move keeps the original data on the old node, as a `DataCopy`
+ * of kind `source`.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
@@ -49,7 +53,10 @@ export function sameNamespace(view: StoreView, name: string, names: readonly str
   )
 }
 
-/** Why the node's data is not what the bindings mean. A copy of it would spread the loss. */
+/**
+ * Why the node's data must not be copied, for example because it is missing or was replaced. A copy would spread the loss.
+ * Undefined if it is intact.
+ */
 export async function faultOfData({ store, engines }: TransferDeps, names: readonly string[], node: string, isLeaving: boolean) {
   const bindings = names.flatMap((name) => store.view().volume(name) ?? []).filter(({ hasData }) => hasData)
   const inspections = await engines.call(
@@ -83,7 +90,7 @@ export async function movePlan(
   const [name = ''] = names
   const from = senderOf(view, name)
   rejectBusy(view, names)
-  // For any other reason than a budget, the move waits before it stops a task.
+  // Only an exceeded disruption budget rejects the move. With any other blocker, it waits before it stops a task.
   const stop = stopBlockerOf(view, names, deps.store.time.now())
   const blocker = (await faultOfData(deps, names, from.id, true)) ?? (stop?.isOverBudget ? stop.reason : undefined)
   if (blocker !== undefined) throw transferError(`the ${describeData(name)} cannot be moved: ${blocker}`)

@@ -1,4 +1,7 @@
-/** Decides whether a task may mount what its node has under the name of a volume, or at a path. Pure. */
+/**
+ * Decides whether a task may mount the volume or directory that its node has, must wait, or should move to the node with the
+ * data. The "binding" is the cluster's record of that data, and its "mark" is a fingerprint that shows if the data was replaced.
+ */
 
 import { bindCommand, describeData, isPath, shellName, unseenMark, type VolumeBinding } from '../../../model/data/volume.js'
 import type { DataInspection } from '../../../runtime/drivers/engine-store.js'
@@ -11,7 +14,10 @@ export interface InspectedCopy {
 
 export interface DataQuery {
   readonly binding: Pick<VolumeBinding, 'name' | 'hasData' | 'mark' | 'awaits' | 'acceptsWriters'>
-  /** The name of the task's service. Absent below level 8, where nobody could accept its twin. */
+  /**
+   * The name of the task's service, to detect the same service still running under Compose or Swarm. Absent below feature level
+   * 8, where users could not accept such a second writer.
+   */
   readonly service?: string | undefined
   readonly isWritten: boolean
   readonly here: InspectedCopy
@@ -22,7 +28,7 @@ export interface DataQuery {
 }
 
 export type DataDecision =
-  /** `mark`: the data has a new identity. */
+  /** `mark` is set if the data has a new fingerprint to record. */
   | { readonly type: 'go'; readonly mark?: string }
   | { readonly type: 'wait'; readonly why: string }
   | { readonly type: 'move'; readonly to: InspectedCopy }
@@ -63,7 +69,10 @@ function evaluateUsed({ binding: { name, mark }, here: { nodeName, inspection } 
   )
 }
 
-/** Only the kinds that both marks have are compared. An upgrade of the engine, or other rights of the peer, change the kinds. */
+/**
+ * A mark is a space-separated list of `kind:value` items. Only the kinds in both marks are compared, because an upgrade of the
+ * engine, or a change of the peer's permissions, changes which are available.
+ */
 export function mayBeSame(mark: string | undefined, found: string): boolean {
   const kindOf = (word: string): string | undefined => word.split(':')[0]
   return (mark?.split(' ') ?? []).every((word) =>

@@ -1,4 +1,7 @@
-/** What `task why` prints about a task's bound data. Pure. */
+/**
+ * The hints that `skein task why` prints about a task's volumes: which nodes have ("own") them, and how to recover if they are
+ * unavailable.
+ */
 
 import { isLost } from '../../../model/data/rebuild.js'
 import { ageText } from '../../../model/data/transfer.js'
@@ -11,7 +14,10 @@ import type { StoreView } from '../../../protocol/store/view.js'
 import { volumeOwnersFor } from '../../../scheduler/index.js'
 import { holdsOn } from '../disks/holds.js'
 
-/** Names the owner nodes that `reason` does not, and gives a task that waits for its data's node the ways out. */
+/**
+ * Names the nodes with the task's data, unless `reason` already does. For a task that waits for such a node, adds the commands
+ * that unblock it.
+ */
 export function ownerNodesHint(view: StoreView, task: Task, reason: string): string {
   const isPending = task.observed === 'pending'
   const owners = isPending ? volumeOwnersFor(view, task) : volumeOwnersOfTask(view, task)
@@ -35,7 +41,10 @@ export function ownerNodesHint(view: StoreView, task: Task, reason: string): str
   return `${hints.join('')}; bring ${away.nodeName} back, or copy the data and run \`${bindCommand(stuck.volume)}\`, with --empty to start without it${archive}`
 }
 
-/** Offers the source of a move, or the newest restore points, to a task whose data is out of reach. skein never falls back to a copy by itself. */
+/**
+ * Suggests the original that a move has kept, or the newest snapshot or backup, for a task whose data is unavailable. skein never
+ * falls back on these automatically.
+ */
 export function restoreHint(view: StoreView, task: Task, nowMs: number): string {
   for (const { volume, node } of volumeOwnersOfTask(view, task)) {
     const isDown = (view.node(node)?.state ?? 'down') === 'down'

@@ -1,4 +1,7 @@
-/** Reads bound data, or its part of a copy, from its node as a tar archive. */
+/**
+ * The leader's side of `volumes.export`. Streams a volume's current data, or its part of a snapshot (`dataCopy`), from the node
+ * that has it, as frames from which the client builds a tar archive.
+ */
 import { randomUUID } from 'node:crypto'
 import { type DataCopy, isActive } from '../../../model/data/transfer.js'
 import { describeData, sourceOf } from '../../../model/data/volume.js'
@@ -16,7 +19,7 @@ interface Export {
   readonly dataCopy: DataCopy | undefined
   readonly live?: boolean
   readonly have?: Uint8Array
-  /** Rejects a copy that fails its check, instead of warning. */
+  /** Rejects a snapshot that fails its integrity check, instead of warning. */
   readonly mustBeIntact?: boolean
 }
 
@@ -43,7 +46,7 @@ export async function* exportFrames(
   try {
     const offer = await engines.call(node, 'offerPass', { id, places, pass: 0, stillness }, requestTimeoutMs)
     for await (const frames of bulk.read(offer, { pass: 0, have }, signal)) {
-      // The archive must not get its checksum if it holds parts of two states.
+      // Fail before the archive is completed with a checksum, because it would mix data from before and after a restore.
       if (dataCopy === undefined && writingRestoresOf(view(), name).some((each) => !earlier.includes(each)))
         throw transferError(`the ${describeData(name)} was restored during its export; repeat the export`)
       yield frames

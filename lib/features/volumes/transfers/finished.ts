@@ -1,6 +1,6 @@
 /**
- * Remembers how transfers ended. The next transfer of a volume replaces the record of the last one, possibly before that one's client
- * has polled for the result.
+ * Briefly remembers, in a manager's memory, how transfers (volume moves, snapshots and restores) ended. The next transfer of a
+ * volume replaces the record of the last one, possibly before that one's client has polled for the result.
  */
 
 import type { Clock } from '../../../base/clock.js'

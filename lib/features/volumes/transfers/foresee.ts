@@ -1,4 +1,7 @@
-/** Names an image's own VOLUME before any task is created, for plans and for deploys that do not wait. */
+/**
+ * Warns that an image declares a VOLUME that the service does not mount. It asks the engines before any task exists, so that
+ * plans, and deploys that do not wait, can show the warning too.
+ */
 
 import type { NodeEngines } from '../../../control/manager/engines/engines.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
@@ -14,7 +17,10 @@ import type { Scoped } from '../../../model/tenants/scope.js'
 const enginesQueriedMax = 16
 const withinMs = 1_000
 
-/** Undefined if no engine has the image yet. If bound data holds the task on its node, only a VOLUME inside a mount is named. */
+/**
+ * Undefined if no engine has the image yet. If the task is tied to its node anyway, only a VOLUME nested in another mount is
+ * reported.
+ */
 export async function imageVolumeWarning(
   engines: Pick<NodeEngines, 'nodes' | 'callAll'>,
   spec: ServiceSpec,

@@ -1,4 +1,10 @@
-/** The RPC methods that move, copy, export and restore the data of volumes. */
+/**
+ * The managers' RPC handlers that move, snapshot, export, import and restore volumes. Most only record a "transfer", which a
+ * controller on the leader then executes.
+ *
+ * A `DataCopy` (`spare` in operations) is data kept apart from the live volume: a snapshot (kind `copy`), the original that a
+ * move left behind (`source`), an import's `upload`, or a retired volume that its replica no longer uses.
+ */
 
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -78,7 +84,7 @@ export function transferHandlers(
     await once(context, async () => submit([{ op: 'transfer.begin', ...(await plan(id)) }, ...more], context))
     return present(view(), view().transfer(id) ?? missing('transfer', id))
   }
-  /** A deletion that the leader has just ordered takes a moment. */
+  /** Waits up to 10 seconds for nodes to delete the dropped copies of this volume. */
   const awaitDeletions = async (name: string, { signal }: CallContext): Promise<void> => {
     const isPending = (copy: DataCopy) => copy.isDropped && copy.names.includes(name) && view().node(copy.node)?.state === 'ready'
     for (let waits = 0; waits < 100 && [...view().dataCopies()].some(isPending); waits++) await pause(clock, 100, signal)
@@ -87,14 +93,14 @@ export function transferHandlers(
     const dataCopy = copyById(view(), visibility, id)
     if (dataCopy.kind !== 'upload' || isInUse(view(), dataCopy)) missing('upload', id)
     const bytesMax = dataCopy.isInPlace ? undefined : bytesLeftIn(view(), dataCopy.namespace, [dataCopy])
-    // The inventory begins the node's session, so only its locations count.
+    // `volumes.inventory` opens the node's upload session, so only the locations of that first offer take effect.
     return {
       dataCopy,
       offer: (places = snapshotLocationsOf(dataCopy)) =>
         engines.call(dataCopy.node, 'offerUpload', { id, places, bytesMax }, requestTimeoutMs),
     }
   }
-  /** An upload that does not fit must not keep the disk full beside the running tasks. */
+  /** Drops an upload that has filled the disk, which running tasks also need, and rethrows the error. */
   const dropIfFull = async ({ id, kind }: DataCopy, error: unknown): Promise<never> => {
     if (kind === 'upload' && saysDiskIsFull(messageOf(error)))
       await deps.store.submit([{ op: 'spare.drop', id, kind }], { by: 'leader' })
@@ -112,7 +118,8 @@ export function transferHandlers(
       if (isThere) throw transferError(`the ${describeData(name)} is on ${to.name} already`)
       return await begin(context, async (id) => {
         const names = sameNamespace(view(), name, groupOf(view(), [name], senderOf(view(), name).id))
-        // No task has run since the earlier move, so its source is no better than the bound data.
+        // An earlier move may have left its original on the target. If no task has run since, it equals the current data, and can
+        // be dropped.
         const untried = [...view().dataCopies()].filter((each) => each.kind === 'source' && !each.isTried && each.node === to.id)
         const drops = untried.flatMap(({ id, names }): Op[] => (names.includes(name) ? [{ op: 'spare.release', id }] : []))
         if (drops.length > 0 && (await faultOfData(deps, names, senderOf(view(), name).id, true)) === undefined)
@@ -171,7 +178,7 @@ export function transferHandlers(
     },
     'volumes.copy': async ({ name: inputName, to, forExport, pin }, context) => {
       const name = bindingNamed(view(), context, inputName)
-      // A backup's copy ends with its own reader, so it cannot be shared.
+      // Wait for an off-site backup's temporary snapshot. It is deleted once the backup has read it, so it cannot be shared.
       const isBackedUp = () => isRunCopy(activeTransferOf(view(), [name]) ?? { id: '' })
       for (let waits = 0; waits < 500 && isBackedUp(); waits++) await pause(clock, 200, context.signal)
       const [from, isAutomatic] = [senderOf(view(), name), view().volume(name)?.automatic !== undefined]
@@ -279,7 +286,7 @@ export function transferHandlers(
       await awaitDeletions(name, context)
       const earlier = [...view().dataCopies()].find((each) => each.kind === 'upload' && !each.isDropped && each.names[0] === name)
       const request = { name, to: nodeNamed(to), force }
-      // An upload in place has taken the very location that a plan would check.
+      // Resume an in-place upload without planning again: it already occupies the location that a plan requires to be free.
       const goesOn =
         earlier?.isInPlace && isLost(view().volume(name)) && (request.to ?? view().node(earlier.node))?.id === earlier.node
       const plan = goesOn
@@ -322,7 +329,7 @@ export function transferHandlers(
   }
 }
 
-/** The move itself then says why the engine cannot send. */
+/** Ignores an expected error of the survey, because the move itself then reports why the engine is unavailable. */
 function noneIfOrdinary(error: unknown): undefined {
   if (!isOrdinary(error)) throw error
 }
@@ -339,7 +346,7 @@ function copyById(view: StoreView, visibility: Visibility, id: string): DataCopy
   return missing('copy', id, id.startsWith(retiredPrefix) ? expired : undefined)
 }
 
-/** The newest copy is the newest whose node is up. */
+/** Finds a copy by its id. `newest` means the newest snapshot whose node is up, if there is one. */
 function copyNamed(view: StoreView, visibility: Visibility, name: string, id = 'newest', advice?: string): DataCopy {
   const all = id === 'newest' ? copiesOf(view, name) : [copyById(view, visibility, id)]
   const copy = all.find((each) => nodeOfCopy(view, each)?.state === 'ready') ?? all[0]
@@ -364,7 +371,7 @@ function passedOver(
   return `${away}; the older snapshot ${found.id} is ${ageText(store.time.now() - found.atMs)} old`
 }
 
-/** The bindings in a restore's copy that it leaves alone. */
+/** The volumes in a restore's snapshot that it does not restore. */
 function untouchedBy(view: StoreView, { spare = '', names }: Transfer): readonly string[] {
   const { names: all = [], sources = [], retired } = view.dataCopy(spare) ?? {}
   const restored = names.map(withoutEngineName)

@@ -1,6 +1,7 @@
 /**
- * The import of data that a rebuild has lost. Nothing can be overwritten and no task can start, so the upload is written straight
- * into the volume or the directory. That takes half the space and time, and needs none of the namespace's quota for copies.
+ * Imports a volume whose data is missing after a disaster recovery (`cluster.rebuild`). Nothing can be overwritten and no task
+ * can start, so the upload is written straight into the volume or directory instead of being staged. That takes half the space
+ * and time, and none of the namespace's snapshot quota.
  */
 
 import { type DataCopy, isWithin } from '../../../model/data/transfer.js'
@@ -23,7 +24,10 @@ export async function inPlaceLocations(deps: TransferDeps, copy: DataCopy, signa
     .places
 }
 
-/** A restore whose only pass was the upload. One command records it and switches the bindings. */
+/**
+ * The operations that record the finished upload as a completed restore, and point the volume's records at the new data, all in
+ * one Raft command.
+ */
 export async function arrivalOps({ store, engines }: TransferDeps, id: string, copy: DataCopy): Promise<readonly Op[]> {
   const { node, nodeName, sources, sizeBytes } = copy
   const [[source = ''], [name = '']] = [sources, copy.names]

@@ -9,7 +9,10 @@ import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slo
 import type { StoreView } from '../../../protocol/store/view.js'
 import { isMountedNext } from '../slots/volume-use.js'
 
-/** The names of the bindings. A loose volume that cannot move refuses no drain: it stays, and is named. */
+/**
+ * Returns the volumes' names. An image's VOLUME or an anonymous volume that cannot move is left out, so that it does not block
+ * the drain.
+ */
 export function leavingData(view: StoreView, from: Node, nowMs: number): readonly string[] {
   const canMove = ({ name, automatic }: VolumeBinding): boolean => {
     const names = groupOf(view, [name], from.id)

@@ -1,4 +1,7 @@
-/** The events that name the data which a task starts without, or may lose. A deploy shows them as warnings. Pure. */
+/**
+ * Builds the events that warn of data which a task starts without, or may lose, such as an image's VOLUME that stays on its
+ * previous node. The leader adds them when it admits the task, and a deploy shows them as warnings.
+ */
 
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { fateOf } from '../../../model/data/fates.js'
@@ -76,7 +79,10 @@ function ofVersion(
   ]
 }
 
-/** A restore that came before the service knew no image, and so wrote everything into the mount around the VOLUME. */
+/**
+ * A restore that ran before the service existed could not know the image's VOLUME. It wrote everything into the enclosing mount,
+ * where the VOLUME now hides it.
+ */
 function hiddenDataMessage(view: StoreView, task: Task, createdAtMs: number): string {
   const restores = [...view.transfers()].filter(({ kind, startedAtMs }) => kind === 'restore' && startedAtMs < createdAtMs)
   const name = boundVolumesOfTask(view, task).find((each) => restores.some(({ names }) => names.includes(each)))

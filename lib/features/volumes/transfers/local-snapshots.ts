@@ -1,4 +1,7 @@
-/** Keeps a fifth of the disk free of the scheduled snapshots that a single server stores beside their data. */
+/**
+ * On a single server, scheduled snapshots are stored on the same node as their data. These checks keep a fifth of its disk free,
+ * by deleting older snapshots or skipping the new one.
+ */
 import { timerMaxMs } from '../../../base/clock.js'
 import { formatMemory } from '../../../base/text/size-text.js'
 import { planSpace } from '../../../control/orchestrator/volumes/snapshot-space.js'
@@ -59,7 +62,7 @@ export async function finishLocal(
   return plan.deleted.length === 0 ? [finish] : [shortageOp(transfer, plan), finish, ...dropOps(plan)]
 }
 
-/** Managers recognise "the disk is full"; see `model/legacy-text/transfer`. */
+/** Keep the words "the disk is full": managers match on them (see `model/legacy-text/transfer`). */
 function skipped({ to }: Transfer, lackingBytes: number): string {
   return `it was skipped, because the disk is full: ${to.nodeName} needs ${formatMemory(lackingBytes)} more to keep a fifth of it free`
 }

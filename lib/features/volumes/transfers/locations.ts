@@ -1,4 +1,8 @@
-/** Where on its nodes the data of a transfer lies, and how much a copy may hold. Pure. */
+/**
+ * Works out which volumes a transfer (a move, snapshot or restore) reads and writes in each "pass", or round of copying. A
+ * restore has steps called "legs": `fetch` stages the snapshot on the target, `save` takes an undo snapshot, `write` overwrites
+ * the data, and `revert` puts the undo snapshot back.
+ */
 
 import { copyVolumeOf } from '../../../model/data/copy-volume.js'
 import { legIdOf } from '../../../model/data/restore.js'
@@ -40,7 +44,7 @@ export function routeOf(transfer: Transfer): PassRoute {
   return { id, from, sent: originOf(transfer), received }
 }
 
-/** Where the data lies on the node `from`. */
+/** Where the data is on the sending node. `spare` is the id of the snapshot being restored, if any. */
 export function originOf({ spare, parts }: TransferPlan): readonly DataPlace[] {
   return parts.map(({ source, index, origin }, at) =>
     spare === undefined || origin !== undefined
@@ -49,7 +53,10 @@ export function originOf({ spare, parts }: TransferPlan): readonly DataPlace[] {
   )
 }
 
-/** Undefined without a quota. @param leaving The data copies that the new one replaces. */
+/**
+ * What is left of the namespace's snapshot quota, or undefined without one.
+ * @param leaving The snapshots that the new one replaces.
+ */
 export function bytesLeftIn(view: StoreView, namespace: string | undefined, leaving: readonly DataCopy[]): number | undefined {
   const limit = quotaOf(view, namespace, 'volumeCopyBytes')
   return (

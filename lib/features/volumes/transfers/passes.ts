@@ -1,4 +1,11 @@
-/** Carries out one piece of a transfer's work, as `control/orchestrator/volumes/work` names it. */
+/**
+ * Executes, on the leader, the stages of a transfer (a volume move, restore, or snapshot, which has kind `copy`): preparing,
+ * copying and finishing. `control/orchestrator/volumes/work` decides which stage is next.
+ *
+ * A "pass" is one incremental copy, which the target node pulls from the source. Passes in the `copying` phase run alongside the
+ * tasks, and the one in `syncing` with the tasks stopped or paused. A "leg" is a step of a restore, such as `save`, which takes
+ * its undo snapshot.
+ */
 
 import { randomUUID } from 'node:crypto'
 import { anySignal } from '../../../base/async/any-signal.js'
@@ -28,18 +35,23 @@ import { leavingSpace, makeSpace, recordPause } from './snapshot-costs.js'
 
 export type PassDeps = Pick<ControlDeps, 'callTask' | 'clock' | 'engines' | 'store'>
 
-/** An error that another attempt would meet again. */
+/** An error that a retry would not fix. */
 export class PermanentError extends Error {}
 
 export const engineCallTimeoutMs = 10_000
-/** The transfer's record is written at each report, and holds these texts. */
+/**
+ * Limits the warnings about omitted data, because they are stored in the transfer's record, which each progress report rewrites.
+ */
 const omissionsMax = 10
 
 export async function submitAll({ store }: PassDeps, ops: readonly Op[], signal: AbortSignal): Promise<void> {
   await store.submit(ops, { by: 'leader', signal })
 }
 
-/** Runs a copy's `before`, checks a restore's copy, or lets the target fetch the images while the tasks still run. */
+/**
+ * Runs `backup.before` for a snapshot, verifies the snapshot for a restore, or pulls the images on the target for a move, while
+ * the tasks still run.
+ */
 export async function prepareTransfer(deps: PassDeps, transfer: Transfer, signal: AbortSignal): Promise<void> {
   const { id, kind, names, to, stack } = transfer
   const lack = isLocalSnapshot(transfer) ? await lackBeforeCopy(deps, transfer, signal) : undefined
@@ -161,6 +173,7 @@ export async function runPass(
   }
 }
 
+/** The state in which the containers that use the source must be during this pass. */
 function stillnessOf({ kind, phase, leg, parts }: Transfer, sent: readonly DataPlace[]): Stillness {
   // The last task of a retired volume may not have exited yet.
   if (parts.some(({ origin }) => origin === sent[0]?.source)) return 'stopped'
@@ -168,7 +181,10 @@ function stillnessOf({ kind, phase, leg, parts }: Transfer, sent: readonly DataP
   return kind === 'copy' ? 'paused' : 'stopped'
 }
 
-/** A copy that was taken at level 6 records its `keep`. */
+/**
+ * Whether the restored data may lack the image VOLUMEs nested in the volume. Snapshots from feature level 6 onwards include them,
+ * and are recognised by their `keep`.
+ */
 function mayLackInner(view: StoreView, { kind, leg, spare = '' }: Transfer): boolean {
   const { keep, isUndo } = view.dataCopy(spare) ?? {}
   return kind === 'restore' && leg !== 'revert' && keep === undefined && !isUndo
@@ -181,7 +197,10 @@ async function warnOf(deps: PassDeps, id: string, texts: readonly string[], sign
   if (!isKnown && levelOf(view.cluster) >= 6) await submitAll(deps, [{ op: 'transfer.omit', id, omissions }], signal)
 }
 
-/** Writes the entry that switches the bindings, with what identifies the data on the target. */
+/**
+ * Completes the transfer. For a move or restore, this points the volumes' records at the target, with fingerprints (`marks`) of
+ * the data there.
+ */
 export async function finishTransfer(deps: PassDeps, transfer: Transfer, signal: AbortSignal): Promise<void> {
   const { id, kind, parts, to, pass, spare = '' } = transfer
   const sources = kind === 'copy' ? [] : parts.map(({ source }) => source)

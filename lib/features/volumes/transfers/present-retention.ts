@@ -1,4 +1,7 @@
-/** Explains what retention means for a manual snapshot: when it goes, and which older ones go for it. Pure. */
+/**
+ * Describes retention for a manual volume snapshot in API responses: when it will be deleted, and which older snapshots it
+ * displaces.
+ */
 
 import { dueAfter, schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
 import { wasScheduled } from '../../../control/orchestrator/volumes/snapshot-space.js'

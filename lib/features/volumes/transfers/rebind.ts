@@ -1,4 +1,7 @@
-/** The operations that bind data to a node, and that take waiting tasks off the node where it was bound before. Pure. */
+/**
+ * Builds the store operations that "bind" a volume to a node, which records that the node has its data, and that reschedule the
+ * tasks still assigned to its previous node.
+ */
 import { SkeinError } from '../../../base/errors.js'
 import { describeData } from '../../../model/data/volume.js'
 import { isTerminal, type Task, taskStateRank } from '../../../model/tasks/task.js'
@@ -9,7 +12,10 @@ import type { StoreView } from '../../../protocol/store/view.js'
 
 export type BindOp = Extract<Op, { op: 'volume.bind' }>
 
-/** Data that is mounted together with it, and has not been used yet, moves along. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+/**
+ * Volumes of the same tasks that have no data yet are bound to the new node too.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
 export function rebindOps(view: StoreView, bind: BindOp): readonly Op[] {
   const { name, node } = bind
   const from = volumeOwnerOf(view, name)
@@ -33,7 +39,10 @@ export function rebindOps(view: StoreView, bind: BindOp): readonly Op[] {
   ]
 }
 
-/** Ends tasks without using an attempt. A self-fencing task that may run is only told to stop, so that its successor waits. */
+/**
+ * Ends tasks without using up a restart attempt. A self-fencing task that may be running is only told to stop, so that its
+ * successor waits for it.
+ */
 export function displaceOps(view: StoreView, tasks: readonly Task[]): readonly Op[] {
   if (tasks.length === 0) return []
   const updates = tasks

@@ -1,6 +1,6 @@
 /**
- * Chooses one node for data that several services tie together. A stack's services are created one by one, and the first of them
- * would be placed before the scheduler knows of the others. Pure.
+ * Reserves one node for volumes that several services of a stack share. The services are created one by one, so the scheduler
+ * would otherwise place the first without regard to the constraints and resources of the others.
  */
 
 import { dataOf, isPath, keyOf } from '../../../model/data/volume.js'
@@ -15,7 +15,8 @@ import type { AdoptOp, PlannedSpec } from './adopt.js'
 /** Only first slots are reserved. The scheduler ties the volumes of further slots. */
 export function reserveOps(view: StoreView, planned: readonly PlannedSpec[], adopted: readonly AdoptOp[]): readonly Op[] {
   const members = planned.map(({ service, spec }) => {
-    // A name that holds the id of a new service is not known yet.
+    // Skip names that contain the id of a new service, which is not known yet. They are the names that change with a different
+    // id.
     const known = new Set(dataOf(spec, `${service}x`, 1).map(({ name }) => name))
     const data = dataOf(spec, service, 1).filter(({ name }) => service !== '' || known.has(name))
     return { spec, data, keys: data.map(({ name }) => keyOf(name)) }

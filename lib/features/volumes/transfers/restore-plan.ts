@@ -1,4 +1,7 @@
-/** Decides what a restore changes and where, or refuses it. It asks the engines, and changes nothing. */
+/**
+ * Plans a restore on the leader: which volumes of a snapshot or upload (`copy`) it writes, and on which node. It rejects a
+ * restore that would overwrite intact data without `force`. It queries the engines, and changes nothing.
+ */
 
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { absenceOf, followersOf, targetsFor } from '../../../control/orchestrator/volumes/targets.js'
@@ -19,7 +22,7 @@ import { checkTarget, faultOfData, firstOf, inspectTimeoutMs, sameNamespace, typ
 import { withSafeguards } from './safeguards.js'
 
 interface RestoreRequest {
-  /** The binding that the operator has named. */
+  /** The volume that the operator has named. */
   readonly name: string
   readonly to: Node | undefined
   readonly force: boolean
@@ -28,7 +31,7 @@ interface RestoreRequest {
   readonly origin?: string | undefined
 }
 
-/** A part of the copy, and the state of the data that it would replace. */
+/** One volume or directory of the snapshot, and the state of the data that it would replace. */
 interface Candidate {
   readonly source: string
   readonly index: number
@@ -41,7 +44,7 @@ interface Candidate {
   readonly isLost: boolean
 }
 
-/** @param spare An upload that does not exist yet has no id and no node. */
+/** @param copy An upload that does not exist yet has no id and no node. */
 export async function restorePlan(
   deps: TransferDeps,
   id: string,
@@ -131,7 +134,10 @@ function choose(view: StoreView, candidates: readonly Candidate[], { name, force
   return chosen
 }
 
-/** The data stays on its node if it can. Lost data joins what the same tasks mount, or else stays beside its copy. */
+/**
+ * The candidate nodes. The data stays on its node if it can. Lost data goes to the node with the same tasks' other volumes, or
+ * else preferably to the snapshot's node.
+ */
 function targetsOf(
   view: StoreView,
   names: readonly string[],

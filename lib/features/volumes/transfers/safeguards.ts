@@ -1,4 +1,8 @@
-/** Checks a restore's copy and its target's space before anything stops, and chooses the safeguards. It changes nothing. */
+/**
+ * Checks a restore's snapshot and the target's disk space before any task stops, and chooses the safeguards that fit. There are
+ * two: staging the snapshot on the target first (`isStaged`), and taking an undo snapshot of the data to be overwritten
+ * (`saved`).
+ */
 
 import { timerMaxMs } from '../../../base/clock.js'
 import { formatMemory } from '../../../base/text/size-text.js'
@@ -49,8 +53,8 @@ export async function withSafeguards(deps: TransferDeps, plan: TransferPlan, pre
 }
 
 /**
- * Why the new data would not fit even without the undo copy, for which `save` has found no space. The first survey may have taken
- * too long, and the disk may have filled since.
+ * Called when the undo snapshot has run out of space. Returns a message if the new data would not fit even without it. The first
+ * measurement may have timed out, or the disk may have filled since.
  */
 export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
   const [save, write] = [routeOf(transfer), routeOf({ ...transfer, leg: 'write' })]
@@ -68,7 +72,7 @@ export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, si
   return `${to.nodeName} needs ${formatMemory(moreBytes)} more disk space for the new data; free some space there`
 }
 
-/** A client before 0.6.0 unpacks a plain archive beside the folder that the tasks of sent files see. */
+/** For a volume of uploaded project files, a client before 0.6.0 unpacks a plain archive outside the subfolder that tasks mount. */
 async function rejectUnseenUpload({ engines }: TransferDeps, plan: TransferPlan): Promise<void> {
   const places = originOf(plan).map(({ source, part }) => ({ source, folder: `${part}/${rootName}` }))
   const [inspection] = await engines.call(plan.from.node, 'lookAtData', { places }, inspectTimeoutMs)
@@ -78,7 +82,10 @@ async function rejectUnseenUpload({ engines }: TransferDeps, plan: TransferPlan)
     )
 }
 
-/** Why a copy is not as it was taken. This reads all of its locations. Retired volumes and copies that expire have no checksum. */
+/**
+ * Verifies a snapshot's checksum by reading all of it, and describes any damage. Retired volumes and copies that expire have no
+ * checksum.
+ */
 export async function damageOf(
   { store, engines }: TransferDeps,
   copy: DataCopy,
@@ -95,7 +102,10 @@ function canCheck(node: Node | undefined): node is Node {
   return node !== undefined && nodeLevelOf(node) >= safeguardsLevel
 }
 
-/** Undefined for an older release, and for data that cannot be walked in time. The passes then find out what is wrong. */
+/**
+ * Measures the data and its disk. Undefined if the node runs an older version or does not finish in time; any problem then shows
+ * during the copy.
+ */
 export async function surveyData(
   deps: TransferDeps,
   id: string,

@@ -1,4 +1,7 @@
-/** What tasks see of bound data, where that differs from what its volume holds: an image's own VOLUME, and sent files. */
+/**
+ * Makes moves, snapshots and restores cover what a task sees under a mount, which can differ from what the volume holds. An
+ * image's VOLUME nested in the mount is a separate ("inner") Docker volume, and uploaded files are in a subfolder of theirs.
+ */
 
 import { posix } from 'node:path'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
@@ -30,13 +33,13 @@ export interface ImageUser {
   readonly slot: number
   readonly spec: ResolvedServiceSpec
   readonly declared: readonly string[]
-  /** The paths that are left out without a warning: those with the backup mode `skip`, and those that are copied apart. */
+  /** The paths that are left out without a warning: those with the backup mode `skip`, and those that are copied separately. */
   readonly skipped?: readonly string[]
   /** The engine's names of the service's volumes that no task gets again. */
   readonly retired?: readonly string[]
 }
 
-/** One end of a pass. */
+/** The sending or receiving side of a copy. */
 interface End {
   readonly node: string
   readonly names: readonly string[]
@@ -47,7 +50,7 @@ export const fetchWithinMs = 3_600_000
 /** An inspection starts a container. */
 const inspectTimeoutMs = 90_000
 
-/** The locations on a node, with the images' volumes inside them. The locations of a data copy hold everything themselves. */
+/** Adds the inner volumes to the locations on a node. A snapshot's locations need none, because they already contain everything. */
 export async function visibleLocations(
   deps: Deps,
   end: End,
@@ -79,7 +82,10 @@ export async function visibleLocations(
   return withInnerVolumes(places, users)
 }
 
-/** The VOLUME paths of the slot's image. Without the image, the node's volumes tell them. Null if the node cannot copy them. */
+/**
+ * The VOLUME paths of the slot's image. Without the image, they are derived from the node's volumes. Null if the node cannot copy
+ * them.
+ */
 async function declaredBy(
   { store, engines }: Deps,
   { node, isWritten }: End,
@@ -143,7 +149,9 @@ export async function sparingUncopied(
   }
 }
 
-/** A VOLUME is left out if no bound data lies around it, or if several slots see different data at its path. Pure. */
+/**
+ * A VOLUME is left out if it is not nested in a tracked volume or directory, or if several slots see different data at its path.
+ */
 export function withInnerVolumes(locations: readonly DataPlace[], users: readonly ImageUser[]): VisibleLocations {
   const all = users.flatMap((user) =>
     imagePathsOf(user.declared, user.spec.task.mounts).map((path) => ({ ...user, path, at: locationOf(user, path) })),

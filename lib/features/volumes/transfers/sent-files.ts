@@ -1,4 +1,8 @@
-/** What the leader makes of a node's report about sent files. Pure. */
+/**
+ * Turns a node's reports about uploaded project files into store operations and events. Tasks that may write such files get a
+ * "copy" in a volume on their node. Once they change it, it counts as data, and its "binding" (the record of its node) keeps them
+ * there.
+ */
 
 import { copyPathOf, type FilesReport, filesRetainedAction } from '../../../model/data/files.js'
 import { isPath, namedSourceOf, type SlotData, sourceOf } from '../../../model/data/volume.js'

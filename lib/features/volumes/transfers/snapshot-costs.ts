@@ -1,4 +1,7 @@
-/** Measures the pause of a snapshot, and makes disk space for scheduled snapshots. */
+/**
+ * Runs on the leader while a volume snapshot is taken. Records how long it paused its tasks, and deletes older snapshots if a
+ * scheduled one lacks disk space.
+ */
 import { pause } from '../../../base/pause.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { planSpace, type SpacePlan } from '../../../control/orchestrator/volumes/snapshot-space.js'
@@ -32,7 +35,10 @@ export async function recordPause({ store, engines }: Deps, { id, from }: Transf
   if (pausedMs > 0) await store.submit([{ op: 'transfer.paused', id, pausedMs }], { by: 'leader', signal })
 }
 
-/** Adds to the operation that completes a snapshot those that leave enough space to restore it and start its tasks. */
+/**
+ * Returns `finish`, plus the deletions of older snapshots that are needed to leave enough space to restore this one and start its
+ * tasks.
+ */
 export async function leavingSpace(deps: Deps, transfer: Transfer, finish: Op, signal: AbortSignal): Promise<readonly Op[]> {
   const disk = await surveyTarget(deps, transfer, signal)
   if (disk === undefined) return [finish]
@@ -40,7 +46,7 @@ export async function leavingSpace(deps: Deps, transfer: Transfer, finish: Op, s
   return plan.deleted.length === 0 && plan.lackingBytes === 0 ? [finish] : [shortageOp(transfer, plan), finish, ...dropOps(plan)]
 }
 
-/** Called after a pass has found the disk full. Resolves with true if space was freed for another attempt. */
+/** Called when copying has filled the target's disk. Resolves with true if space was freed for another attempt. */
 export async function makeSpace(deps: Deps, transfer: Transfer, signal: AbortSignal): Promise<boolean> {
   const { store } = deps
   const disk = await surveyTarget(deps, transfer, signal)

@@ -1,3 +1,8 @@
+/**
+ * Runs on the leader, and drives each transfer (a volume move, snapshot or restore) through its "passes": incremental copies
+ * between nodes. A "leg" is one step of a restore. It also deletes the snapshots and other data copies (`spare` records) that are
+ * marked as dropped.
+ */
 import { whenAborted } from '../../../base/async/abort.js'
 import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -29,16 +34,16 @@ import {
   submitAll,
 } from './passes.js'
 
-/** Between the passes of a transfer whose tasks may not stop yet. */
+/** The pause between the passes of a transfer whose tasks may not stop yet. */
 const refreshMs = 15_000
 const discardWithinMs = 600_000
 const discardPauseMaxMs = 60_000
 
-/** Lets the nodes do the work of transfers, and delete the data copies that are dropped. The planner decides the phases. */
+/** Executes the work that `workOf` names, and retries with backoff. The orchestrator's planner decides the phases. */
 export class TransferController {
   readonly loop: ControllerLoop
   readonly #deps: PassDeps & ControllerDeps
-  /** Each transfer's present step, with what makes it pointless. */
+  /** The abort controller of each running step, with a check for whether the step has become obsolete. */
   readonly #steps = new Map<AbortController, () => boolean>()
 
   constructor(deps: PassDeps & ControllerDeps) {
@@ -108,14 +113,17 @@ export class TransferController {
       await submitAll(this.#deps, [{ op: 'transfer.report', id, pass, isCaughtUp: true, reason: '' }], signal)
   }
 
-  /** Data that has replaced the data copy under its name is somebody else's, and stays. */
+  /**
+   * Deletes a dropped copy from its node. A location whose fingerprint (`mark`) has changed holds other data now, and is left
+   * alone.
+   */
   async #discard(copy: DataCopy): Promise<void> {
     const { store, clock, engines, logger } = this.#deps
     const { id, kind, sources, marks } = copy
     const { signal } = this.loop
     for (let pauseMs = 500; !signal.aborted && store.view().dataCopy(id) !== undefined; pauseMs *= 2) {
       const node = nodeOfCopy(store.view(), copy)
-      // The node's return begins this job again.
+      // The controller starts this again when the node returns.
       if (node === undefined || node.state === 'down') return
       try {
         const inspections = marks && (await engines.call(node.id, 'inspectData', { sources }, engineCallTimeoutMs, signal))

@@ -1,4 +1,7 @@
-/** Lists a database directory that has several writers as a problem. */
+/**
+ * Raises a built-in alert ("problem") when several tasks can write to one database directory. If the specs do not show whether a
+ * shared volume holds a database, the leader periodically searches it for a database's files.
+ */
 
 import { type ControllerRound, controllerLoop, type NextRound } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'

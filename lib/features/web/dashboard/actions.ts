@@ -1,4 +1,7 @@
-/** The changes that an operator can make from the page. */
+/**
+ * Validates and executes, in the dashboard's server, the actions that a user triggers in the browser, such as scaling a service
+ * or draining a node.
+ */
 import type { IncomingMessage } from 'node:http'
 import { json } from 'node:stream/consumers'
 import * as v from 'valibot'

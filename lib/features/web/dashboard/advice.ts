@@ -1,4 +1,6 @@
-/** Finds the commands in a problem's advice, which is plain text. Pure; runs in the page. */
+/**
+ * Finds the CLI commands in the plain-text remedy of an alert, so that the dashboard can show them as code. Runs in the browser.
+ */
 
 /** The groups whose commands have two words. */
 const groups =

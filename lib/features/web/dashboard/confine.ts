@@ -1,7 +1,10 @@
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { forbidden } from './sessions.js'
 
-/** The handle for the links of one namespace's dashboard. The server's own rights may reach the whole cluster. */
+/**
+ * Restricts a cluster client to one namespace, for dashboard sessions that were opened with a sign-in link. They use the server's
+ * own credentials, which may cover the whole cluster.
+ */
 export function confinedTo(namespace: string, cluster: Cluster): Cluster {
   const rejection = () =>
     forbidden(`this link only gives access to namespace ${namespace}; for anything else, sign in with an access key`)

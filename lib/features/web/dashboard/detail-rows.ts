@@ -1,4 +1,7 @@
-/** Turns versions, runs, releases and plans into what the page shows. Pure. */
+/**
+ * Formats service versions, specs, job runs, stack releases, drain plans and volumes for the dashboard's detail pages. A `tone`
+ * is a status colour.
+ */
 
 import { formatMemory } from '../../../base/text/size-text.js'
 import { linesOfFates } from '../../../model/data/fate-lines.js'
@@ -56,7 +59,10 @@ function changeText({ path, type, from, to }: FieldChange): string {
   return `${{ added: '+', removed: '−', changed: '~' }[type]} ${path} ${short.join(' → ')}`.trimEnd()
 }
 
-/** Every field of a spec, by its path. It names no field, so a new one appears by itself. Every session sees what a viewer may. */
+/**
+ * Flattens a spec into paths and values, so that new fields appear automatically. Values that the viewer role may not see are
+ * hidden from every session.
+ */
 export function specRows(spec: object): [path: string, value: string][] {
   const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
   const rowsOf = (value: unknown, path: string): [string, string][] => {

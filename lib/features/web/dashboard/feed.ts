@@ -1,6 +1,7 @@
 /**
- * Keeps the dashboard's tables current while a page is open. A watch only says when to list again: running counts, loads and
- * the reasons of pending tasks are derived, so they change without a watch event of their own.
+ * Runs in the dashboard's server, and keeps the tables that it streams to browsers current while a page is open. A watch event
+ * only triggers a new listing. Lists are polled too, because running counts, loads and the reasons of pending tasks change
+ * without an event.
  */
 import { setMaxListeners } from 'node:events'
 import type { Clock } from '../../../base/clock.js'
@@ -13,7 +14,7 @@ import { ofOlderCluster } from './reads.js'
 import { eventRow, incompleteListRow, nodeRow, problemRows, serviceRow, statusRow, taskRows, usageRow } from './rows.js'
 import { DashboardTables } from './tables.js'
 
-/** With `queues`, nothing else is requested, because each rejection would enter the audit trail. */
+/** `queues` is for keys that may see only queues. Nothing else is requested, because each rejection would enter the audit trail. */
 export type FeedScope = 'all' | 'queues'
 
 /** The shortest pause between two reads. A lost leader shows at most this much later than the manager notices it. */
@@ -26,7 +27,7 @@ const retryMs = 500
 const problemsEveryMs = 1_000
 const queuesEveryMs = 1_000
 const usageEveryMs = 2_000
-/** Task failures are counted apart, so that a crash loop cannot push out who changed what. */
+/** Task events have their own limit, so that a crash loop cannot push out the record of who changed what. */
 const eventsRetained = { tasks: 50, others: 500 }
 
 export class DashboardFeed {

@@ -1,6 +1,6 @@
 /**
- * The sessions of access keys. Each key gets a client of its own, so the cluster's API gate checks and audits every call as that key.
- * The server's own rights are never lent to such a session.
+ * Dashboard sessions of users who sign in with an access key. Each key gets its own cluster client, so the managers authorise and
+ * audit every call as that key. Such a session never uses the server's own credentials.
  */
 import { setMaxListeners } from 'node:events'
 import { anySignal } from '../../../base/async/any-signal.js'
@@ -29,13 +29,16 @@ export interface SignedInKey {
   usedMs: number
 }
 
-/** The cluster closes a revoked key's link at once. Its sessions end at the next check. */
+/** How often a key is checked. The cluster disconnects a revoked key at once, and its sessions end at the next check. */
 const checkEveryMs = 500
-/** A phone that slept overnight is still signed in. */
+/** The idle timeout of a session. Long enough that a phone that slept overnight is still signed in. */
 export const idleMs = 24 * 3_600_000
-/** Each key costs a link to a manager. Beyond this number, the namespace with the most keys loses its least recently used. */
+/**
+ * Each key needs a connection to a manager. Beyond this number, the namespace with the most keys loses its least recently used
+ * one.
+ */
 const keysMax = 200
-/** Anybody can make up keys, and each attempt costs the managers a handshake. */
+/** Limits concurrent sign-ins, because anybody can submit invented keys, and each attempt costs the managers a handshake. */
 const attemptsMax = 8
 const attemptMs = 15_000
 const sessionsPerKeyMax = 100
@@ -132,7 +135,7 @@ export class KeySessions {
     return signedIn
   }
 
-  /** Never rejects. Without a manager the sessions last, except that the key still expires. */
+  /** Ends the key's sessions once it is revoked, expired or idle. They survive while no manager is reachable. Never rejects. */
   async #watch(signedIn: SignedInKey, client: Cluster & AsyncDisposable): Promise<void> {
     const { clock } = this.#deps
     const { signal } = signedIn.ended

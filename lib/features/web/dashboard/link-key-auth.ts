@@ -7,7 +7,10 @@ export const linkLifetimeMs = 15 * 60_000
 /** The limit on unused links, and on sessions. Beyond it the oldest is dropped. */
 const retainedMax = 1_000
 
-/** Trades single-use link keys for session tokens. Both are kept as digests, so the time of a lookup reveals nothing. */
+/**
+ * Authenticates the dashboard's sign-in links, by exchanging the single-use key in a link for a session token. Both are stored as
+ * digests, so that the timing of a lookup reveals nothing.
+ */
 export class LinkKeyAuth {
   readonly #clock: Pick<Clock, 'now'>
   readonly #links = new Map<string, { readonly access: SessionAccess; readonly untilMs: number }>()

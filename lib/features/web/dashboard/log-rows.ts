@@ -1,6 +1,6 @@
 /**
- * The batches of /api/logs: one page, and with `follow` then the new lines. The nodes do the searching. A page holds whole
- * milliseconds, so a time is enough to ask for the next page, and no line is lost or repeated between two pages.
+ * Serves the dashboard's /api/logs: one page of log lines, and with `follow` the new lines after it. The nodes do the searching.
+ * A page never splits a millisecond, so a timestamp works as the cursor, and no line is lost or repeated between pages.
  */
 import { setMaxListeners } from 'node:events'
 import { Channel } from '../../../base/async/channel.js'
@@ -19,7 +19,7 @@ type Source = (options: LogSearchOptions) => AsyncIterable<LogLine>
 const searchesAtOnce = 8
 const pageLines = 1_000
 const servicesMax = 500
-/** When this many lines wait for a slow page, reading from the nodes pauses. */
+/** When this many lines are buffered for a slow browser, reading from the nodes pauses. */
 const waitingMax = 200
 
 /**
@@ -72,7 +72,7 @@ async function pageOf(sources: readonly Source[], grep: string, count: number, s
 /** About `count` lines of one source. `nextMs` is the nearest time that they do not cover. */
 async function readLinePage(source: Source, grep: string, count: number, sign: 1 | -1) {
   const number = sign === 1 ? { head: count } : { tail: count }
-  // An empty `grep` makes the number count over all tasks.
+  // Passing `grep`, even if empty, makes the limit apply across all tasks instead of to each.
   const response = await collect(source({ grep, ...number })).catch((error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) throw error
   })
@@ -92,7 +92,7 @@ async function readLinePage(source: Source, grep: string, count: number, sign: 1
   return { lines: [...inner, ...rest.lines], notices: [...notices, ...rest.notices], nextMs: msOf(edge) + sign }
 }
 
-/** Reads from within the page, because the nodes' clocks differ, and drops the lines that the page has. */
+/** Streams new lines. It starts before the end of the page, because the nodes' clocks differ, and drops the duplicates. */
 async function* following(sources: readonly Source[], page: readonly LogRow[], sinceMs: number): AsyncGenerator<LogBatch> {
   const position = new LogPosition({ sinceMs })
   const isNew = (row: LogRow): boolean => position.isNew({ ...row, at: new Date(row.atMs) })
@@ -120,7 +120,7 @@ async function* following(sources: readonly Source[], page: readonly LogRow[], s
   }
 }
 
-/** Makes one row of a long line's pieces, as many as a search matches together. */
+/** Joins the pieces into which a long line was split, up to the number that a search treats as one line. */
 class Joiner {
   readonly #buffered = new Map<string, LogLine[]>()
 

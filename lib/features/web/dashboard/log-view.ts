@@ -1,4 +1,7 @@
-/** Decides which lines the log page holds, and in which order it shows them. Pure. */
+/**
+ * Helpers for the dashboard's log viewer in the browser. They keep a bounded window of lines in memory, and group stack traces
+ * with the line that they belong to.
+ */
 import { TraceFinder } from '../../../model/tasks/log-text.js'
 import type { LogRow, StatusTone } from './protocol.js'
 
@@ -16,14 +19,17 @@ const bufferMax = { rows: 20_000, chars: 32 * 1024 * 1024 }
 
 const streamOf = ({ task, stream }: LogRow): string => `${task} ${stream}`
 
-/** Adds new lines. A line that has now ended replaces its beginning. */
+/** Adds new lines. A completed line replaces its earlier, incomplete version. */
 export function withNewRows(rows: readonly LogRow[], added: readonly LogRow[]): LogRow[] {
   const hasEnded = (row: LogRow): boolean =>
     added.some((next) => streamOf(next) === streamOf(row) && next.text.startsWith(row.text))
   return [...rows.filter((row) => !row.isOpen || !hasEnded(row)), ...added].sort((a, b) => a.atMs - b.atMs)
 }
 
-/** Drops the whole milliseconds that are farthest from the reader's row, until the rest is within the limit. */
+/**
+ * Drops the lines farthest from the row that the user is reading, until the window is within the limit. Lines of the same
+ * millisecond stay together.
+ */
 export function trimLogWindow(logWindow: LogWindow, reading: LogRow | undefined, limit = bufferMax): LogWindow {
   const { rows } = logWindow
   const at = indexOf(rows, reading)
@@ -65,7 +71,7 @@ export function entriesOf(rows: readonly LogRow[]): LogRow[][] {
   return entries.filter(({ length }) => length > 0)
 }
 
-/** What fits a problem's entry. A trace names its error at its start or its end, so its middle is left out. */
+/** Limits for the log excerpt in an alert. A stack trace names its error at its start or its end, so its middle is left out. */
 const lastMax = { lines: 16, chars: 500, traceStart: 6, traceEnd: 4 }
 
 export function lastLinesOf(rows: readonly LogRow[]): string[] {
@@ -78,7 +84,7 @@ export function lastLinesOf(rows: readonly LogRow[]): string[] {
   return shortened.slice(-lines)
 }
 
-/** Tells a line from the others of its millisecond, in an address (FNV-1a). */
+/** A short hash (FNV-1a) that identifies a line in a URL, among others with the same timestamp. */
 export function markOf({ task, text }: LogRow): string {
   let hash = 0x811c9dc5
   for (const character of task + text.slice(0, 1_000)) hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193)

@@ -1,4 +1,7 @@
-/** What the dashboard's server and its page exchange. Streams carry one JSON value a line. */
+/**
+ * The JSON types that the dashboard's server and the browser exchange. Streams are newline-delimited JSON. A `tone` is a status
+ * colour, and a "problem" is a built-in alert.
+ */
 
 export type SessionAccess = 'read' | 'operate'
 export type StatusTone = 'ok' | 'busy' | 'warn' | 'bad' | 'off'
@@ -49,7 +52,7 @@ export interface NodeRow {
   /** A runtime driver can take no new task, for the reason in `why`. */
   readonly hasDriverTrouble: boolean
   readonly address: string
-  /** The host's name and system, and skein's release. */
+  /** The host name, the operating system and skein's version. */
   readonly facts: readonly string[]
   readonly labels: readonly string[]
   readonly capacity: ResourceAmounts
@@ -59,12 +62,12 @@ export interface NodeRow {
 export interface ServiceRow {
   readonly id: string
   readonly name: string
-  /** Qualified like `name`. */
+  /** Prefixed with the namespace outside `default`, like `name`. */
   readonly stack: string | undefined
   readonly mode: string
   /** The range of autoscaling, or a job's schedule. */
   readonly policy: string | undefined
-  /** The load for each task at which autoscaling aims. */
+  /** The autoscaling targets per task. */
   readonly targets: string | undefined
   /** The image, or the command. */
   readonly runs: string
@@ -75,7 +78,7 @@ export interface ServiceRow {
   readonly reached: number
   /** Changes with each write of the service, and with each run of a job. The page then reads the details again. */
   readonly revision: string
-  /** The changes that the cluster would accept now, the most urgent first. */
+  /** The actions that the service currently allows, the most urgent first. */
   readonly verbs: readonly ServiceActionName[]
   /** `lines`: the driver runs commands, but has no terminal. */
   readonly shell: 'terminal' | 'lines' | undefined
@@ -97,7 +100,7 @@ export interface DashboardTaskRow {
   readonly tone: StatusTone
   readonly why: string
   readonly createdAtMs: number
-  /** The earlier attempts of this version in the slot that ended by themselves. `3+`: the history reaches no further. */
+  /** How many earlier tasks of this version and slot exited by themselves. A plus, as in `3+`, means that older history is gone. */
   readonly restarts: string
   readonly isRunning: boolean
 }
@@ -112,7 +115,7 @@ export interface ProblemRow {
   readonly remedy: string
   readonly sinceMs?: number
   readonly isOld?: boolean
-  /** Why the cluster cannot tell whether the problem lasts. */
+  /** Why the cluster cannot tell whether the problem persists. */
   readonly unknown?: string
   /** The id of the service, node or queue that has the problem. */
   readonly subject?: string | undefined
@@ -164,7 +167,7 @@ export interface QueueRow {
   readonly counts: Readonly<Record<JobState, number>>
   readonly schedules: number
   readonly oldestWaitingMs: number
-  /** Only a leader knows them. */
+  /** Undefined if the response is stale, because only the leader knows the workers. */
   readonly workers: number | undefined
   readonly throughput: Throughput | undefined
 }
@@ -304,12 +307,12 @@ export interface ReadResponses {
   }
   readonly stackRollback: readonly PlanLine[]
   readonly drain: readonly PlanLine[]
-  /** Empty if the cluster keeps no hour, or the session may not see it. */
+  /** The last hour's metrics. Empty if the cluster does not record them, or the session may not see them. */
   readonly history: readonly UsageDataPoint[]
   readonly taskUsage: readonly DashboardUsageRow[]
   /** The largest first. Empty if the session may not list volumes. */
   readonly volumes: readonly VolumeRow[]
-  /** The schedule's state, and the start of the last good run. Empty if there is neither. */
+  /** The backup schedule's state, and the start time of the last successful backup. Empty if there is neither. */
   readonly backup: { readonly state?: string; readonly goodAtMs?: number }
 }
 

@@ -1,4 +1,4 @@
-/** Turns queues and jobs into what the page shows. Pure. */
+/** Converts job queues, jobs and schedules to the rows that the dashboard's server sends to the browser. */
 import { inspect } from 'node:util'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { QueueSchedule } from '../../../protocol/contract/apps/job-schedules.js'

@@ -1,4 +1,7 @@
-/** What a page asks for once, beside the tables that it follows. Variables and secrets are never copied. */
+/**
+ * The handlers of the dashboard's `GET /api/NAME/REF` endpoints, which serve details that are not in the streamed tables.
+ * Responses never include the values of environment variables or secrets.
+ */
 
 import { unescape as unescaped } from 'node:querystring'
 import { isOneOf } from '../../../base/errors.js'
@@ -24,7 +27,7 @@ interface Request {
   readonly httpPorts: HttpPorts | undefined
 }
 
-/** How a manager of an earlier release, or a cluster below level 5, refuses what it lacks. */
+/** The errors with which an older manager, or a cluster below feature level 5, rejects a call that it does not support. */
 export const ofOlderCluster = ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_INVALID_OPTION', 'ERR_SKEIN_PRECONDITION'] as const
 
 const jobsPerPage = 20
@@ -97,7 +100,7 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
       const { points } = await usage.history({ [of === 'stack' || of === 'node' ? of : 'service']: name }, { signal })
       return points.map(({ at, ...metrics }) => ({ atMs: at.getTime(), ...metrics }))
     } catch (error) {
-      // A key of one namespace may not see the hour of a node.
+      // A key for one namespace may not see a node's history.
       if (!isOneOf(error, [...ofOlderCluster, 'ERR_SKEIN_FORBIDDEN'])) throw error
       return []
     }

@@ -1,4 +1,7 @@
-/** Turns the API's objects into the rows that the page shows. Pure. Variables and secrets are never copied. */
+/**
+ * Converts nodes, services, tasks, events and alerts to the rows that the dashboard streams to the browser, and derives the state
+ * and colour (`tone`) shown for each. Rows never include environment variables or secrets.
+ */
 
 import { commandText } from '../../../base/text/command-text.js'
 import { truncateEventText } from '../../../model/event.js'
@@ -116,7 +119,7 @@ function actionsOf({ spec, job, rollout, desired, stopped }: Service): ServiceAc
 
 const jobTones = { scheduled: 'off', running: 'busy', succeeded: 'ok', failed: 'bad', stopped: 'off' } as const
 
-/** An autoscaled service that still lacks tasks this long after it has grown is in trouble. */
+/** After the autoscaler has changed a service, missing tasks count as starting for this long, and then as a problem. */
 const startsWithinMs = 20_000
 
 function serviceCondition(service: Service, wallMs: number): Condition {
@@ -162,7 +165,7 @@ export function taskRows(tasks: readonly Task[], wallMs: number): DashboardTaskR
   })
 }
 
-/** Replacements by a rollout or a drain are no restarts. */
+/** Counts a slot's restarts. Replacements by a rollout or a drain do not count. */
 function restartsOf(tasks: readonly Task[], at: number): string {
   let [oldest, count] = [tasks[at] as Task, 0]
   for (let next = tasks[++at]; next?.service === oldest.service && next.slot === oldest.slot; next = tasks[++at]) {

@@ -56,7 +56,7 @@ export async function serveDashboard(deps: DashboardDeps): Promise<DashboardServ
     async upgrade(request, socket, head) {
       if (!isOwnOrigin(request, isTrusted)) throw forbidden('a terminal opens only from the dashboard’s own page')
       const { openTerminal } = await import('./terminal.js')
-      // A browser can set no header of a WebSocket, except its subprotocols.
+      // The token is sent as a subprotocol, the only WebSocket header that a browser lets a page set.
       const token = request.headers['sec-websocket-protocol']?.split(',')[1]?.trim() ?? ''
       const session = isPrivate(request, isTrusted) ? sessions.find(token, true) : undefined
       if (session?.access !== 'operate') throw forbidden('a terminal requires an operator session, over TLS or on loopback')
@@ -70,7 +70,7 @@ export async function serveDashboard(deps: DashboardDeps): Promise<DashboardServ
   return {
     address: server.address,
     url,
-    // The key is in the fragment, so no proxy logs it and no link preview spends it.
+    // The single-use key is in the fragment, so that no proxy logs it and no link preview uses it up.
     link: (access) => `${url}#key=${sessions.newLinkKey(access)}`,
     stop: async () => void (await Promise.all([server.stop(), sessions.stop()])),
   }
@@ -107,7 +107,7 @@ class Api {
     const query = queryOf(request)
     if (route === 'GET /api/state') return await this.#stream(session, response, stop, viewer.patches(signal))
     if (name === 'logs') return await this.#stream(session, response, stop, logRows(cluster, ref, query, signal))
-    // A link borrows the server's rights, so the cluster cannot tell that it is a reader's.
+    // A session from a sign-in link uses the server's own credentials, so the cluster cannot enforce that it is read-only.
     if (['jobs', 'job', 'schedules'].includes(name) && session.signedIn === undefined && session.access === 'read')
       throw forbidden('A read-only link shows no jobs. Sign in with an access key.')
     const read = readerOf(name)

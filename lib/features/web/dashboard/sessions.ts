@@ -1,4 +1,7 @@
-/** Turns links and access keys into sessions, and finds the session of a request. */
+/**
+ * Manages the dashboard's sessions. A user signs in either with a single-use link, and then acts with the server's own
+ * credentials, or with an access key, and then acts as that key.
+ */
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { labelOfKey } from '../../../model/tenants/access-key.js'
@@ -10,7 +13,7 @@ import type { SessionAccess, SessionIdentity } from './protocol.js'
 import { Viewer } from './viewer.js'
 
 export interface SessionsDeps {
-  /** What links may see and do. */
+  /** The client that sessions from links use. */
   readonly cluster: Cluster
   readonly clock: Clock
   readonly connect: ConnectWithKey
@@ -18,7 +21,7 @@ export interface SessionsDeps {
   readonly isReadOnly?: boolean | undefined
   /** Called when a link was opened, in time or too late. */
   readonly onLinkSpent?: (() => void) | undefined
-  /** Links reach only this namespace, and change no node. */
+  /** Restricts sessions from links to this namespace, and forbids them to change nodes. */
   readonly namespace?: string | undefined
 }
 
@@ -76,7 +79,7 @@ export class DashboardSessions {
     return { token, access: isReader ? 'read' : 'operate', viewer: signedIn.viewer, signedIn }
   }
 
-  /** The response only decides about buttons: the cluster authorizes each change. */
+  /** The result only decides which buttons are shown. The cluster authorises each change. */
   async identityOf({ access, signedIn }: DashboardSession, isPrivate: boolean): Promise<SessionIdentity> {
     const mayOperate = access === 'operate'
     const key = signedIn?.key ?? (mayOperate ? await this.#ownKey() : undefined)

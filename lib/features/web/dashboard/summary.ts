@@ -1,4 +1,4 @@
-/** Condenses thousands of rows into what a person can read. Pure; runs in the page. */
+/** Sorts, groups and colours services, nodes and tasks for the dashboard, with unhealthy ones first. Runs in the browser. */
 import type { DashboardTaskRow, NodeRow, ProblemRow, ServiceRow, StatusTone } from './protocol.js'
 
 /** One task, or several tasks of one service in the same state. */

@@ -4,7 +4,10 @@ import type { DashboardRows, TablePatch } from './protocol.js'
 
 type Table = ReadonlyMap<string, DashboardRows[keyof DashboardRows]>
 
-/** The rows that all open pages share. A slow page skips intermediate states, so nothing queues up for it. */
+/**
+ * The dashboard server's current rows, which it streams to browsers as patches. A slow browser skips intermediate states, so
+ * nothing queues up for it.
+ */
 export class DashboardTables {
   readonly #tables = new Map<keyof DashboardRows, Table>()
   readonly #changes = new EventEmitter().setMaxListeners(0)

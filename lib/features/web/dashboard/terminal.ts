@@ -1,6 +1,6 @@
 /**
- * Joins a WebSocket to a command in a task. Binary messages are input and output. A text message is a new size from the page,
- * or the `TerminalEnd` from here.
+ * The server side of the dashboard's terminal: connects a WebSocket to a command in a task. Binary messages carry input and
+ * output. A text message is a resize from the browser, or the final `TerminalEnd` from the server.
  */
 import { on } from 'node:events'
 import type { IncomingMessage } from 'node:http'

@@ -1,4 +1,7 @@
-/** Evaluates how a request has travelled. Pure. */
+/**
+ * Security checks on the dashboard's HTTP requests: whether the connection is confidential enough for access keys and terminals,
+ * and whether a WebSocket is same-origin.
+ */
 import type { IncomingHttpHeaders } from 'node:http'
 import { addressMatcher } from '../../../model/traffic/address-ranges.js'
 

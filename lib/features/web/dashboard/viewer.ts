@@ -3,7 +3,10 @@ import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { DashboardFeed, type FeedScope } from './feed.js'
 import type { TablePatch } from './protocol.js'
 
-/** The cluster as one caller sees it. All links share a viewer, and each access key has its own. */
+/**
+ * A cluster client and its live data feed, for the dashboard sessions of one identity. All sessions from sign-in links share a
+ * viewer, and each access key has its own.
+ */
 export class Viewer {
   readonly cluster: Cluster
   readonly #clock: Clock

@@ -10,7 +10,7 @@ export interface PrometheusSample {
 
 export type MetricValues = Readonly<Record<string, number | Table | readonly PrometheusSample[]>>
 
-/** The label for the keys of a table, by the start of the metric's name. */
+/** A table is a metric with one value for each key. This gives the label name for its keys, by the prefix of the metric's name. */
 const labels = [
   ['skein_raft_peer_', 'raft_id'],
   ['skein_datagrams_dropped', 'reason'],
@@ -20,7 +20,7 @@ const labels = [
   ['skein_tasks', 'state'],
 ] as const
 
-/** The second label of tables whose keys end with a space and its value. */
+/** The second label of tables whose keys hold two label values, separated by a space. */
 const secondLabels: Readonly<Record<string, string>> = {
   skein_service_requests_total: 'status',
   skein_service_request_seconds_bucket: 'le',

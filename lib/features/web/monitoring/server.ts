@@ -8,7 +8,7 @@ export interface MonitoredPeer {
   notLiveReasons(): readonly string[]
   /** Empty while the peer is ready. */
   notReadyReasons(): readonly string[]
-  /** Empty while the node passes clients to services. */
+  /** Empty while the node can forward client traffic to services. */
   notServingReasons(): Promise<readonly string[]>
 }
 

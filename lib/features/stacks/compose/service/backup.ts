@@ -1,4 +1,7 @@
-/** Reads `x-skein-snapshots`, and `x-skein-backup`, which can also schedule snapshots. */
+/**
+ * Reads a Compose service's `x-skein-snapshots`, which schedules volume snapshots, and `x-skein-backup`, which sets how each
+ * volume is read for off-site backups and can also schedule snapshots.
+ */
 import type { MountBackup } from '../../../../model/data/backup-mode.js'
 import type { Mount } from '../../../../model/data/mount.js'
 import type { VolumeBackup } from '../../../../model/data/volume-backup.js'
@@ -43,7 +46,10 @@ export function readBackup(field: YamlField, diagnostics: Diagnostics): FileBack
   return recordError(field, reason, diagnostics)
 }
 
-/** Sorted, so that another order in the file is no change. */
+/**
+ * Resolves each volume's backup mode to its mount target. The result is sorted, so that reordering the file does not change the
+ * spec.
+ */
 export function mountBackupsOf(
   { modes = {}, timeoutMs }: FileBackup,
   mounts: readonly Mount[],

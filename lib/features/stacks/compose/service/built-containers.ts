@@ -1,4 +1,7 @@
-/** Decides whether `build` with a command is a container, in a file that would otherwise run only processes. Pure. */
+/**
+ * skein runs a service either as a container or as a plain process. One with `build` and a command could be either. If its file
+ * has no other container, the choice is made here, from its Dockerfile, its volumes and the target cluster. Pure.
+ */
 import { isContainer } from '../../../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import { entryOf } from '../source/source.js'
@@ -31,8 +34,9 @@ export function undecidedIn({ name: stack, source, services, leftOut }: ParsedSt
 }
 
 /**
- * A service that exists stays what it is, because its data is where it has run. A new one without volumes follows one with them,
- * as in any file with a container: a process would not be on the container's network.
+ * The services that become containers. An existing service keeps its kind, because its data is where it has run. New ones that
+ * can be built become containers together if any has volumes or is a container already, because a process would not be on the
+ * containers' network.
  */
 export function containersAmong(
   services: readonly (Undecided & { readonly hasDockerfile: boolean })[],

@@ -1,3 +1,7 @@
+/**
+ * Validates a service spec that was built from a Compose file with the cluster's own rules (the "model"), and reports each error
+ * at the key and line that it came from.
+ */
 import { isSkeinError, type SkeinError } from '../../../../base/errors.js'
 import { resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
@@ -114,7 +118,7 @@ function inSnapshotsIfThere(specPath: string, service: YamlField): string {
   return isThere ? keyPathOf(specPath).replace('x-skein-backup', 'x-skein-snapshots') : keyPathOf(specPath)
 }
 
-/** `x-skein-autoscale` may stand under `deploy`, or beside it. */
+/** `x-skein-autoscale` may be under `deploy`, or directly under the service. */
 function inDeployIfThere(keyPath: string, service: YamlField): string {
   const key = 'x-skein-autoscale'
   return keyPath.startsWith(key) &&

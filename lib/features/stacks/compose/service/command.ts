@@ -1,3 +1,4 @@
+/** Reads a command in a Compose file, such as a service's `command` or `entrypoint`. */
 import { type Diagnostics, recordError, warnAt } from '../diagnostics.js'
 import { readTexts, reportUnexpected, type YamlField } from '../fields.js'
 import { isNothing } from '../source/source.js'

@@ -1,4 +1,4 @@
-/** The keys of a service that apply to containers only. */
+/** Reads the keys of a Compose service that apply only when it runs as a container, and not as a plain process. */
 
 import { resolve } from '../../../../base/paths.js'
 import type { ContainerSettings } from '../../../../model/spec/container.js'

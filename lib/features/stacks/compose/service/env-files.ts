@@ -82,10 +82,11 @@ function readEnvFile(
     ? readRawEnvText(content, (name) => outside(name) ?? earlier(name))
     : readLaterEnvText(content, outside, earlier, dialect)
   const entries = entriesOf(found, basename(file), at, { variables, diagnostics })
-  // Swarm rejects the long form.
+  // Only the short form is compared with how Swarm would read the file, because Swarm rejects the long form.
   return at.source.kind === 'map' ? entries : markParsed(entries, readRawEnvText(content, outside), file)
 }
 
+/** Marks the variables whose parsed value differs from the literal text in the file. */
 function markParsed(entries: readonly Variable[], literal: EnvText, parsedFrom: string): readonly Variable[] {
   return entries.map((entry) => {
     const { value = entry.value.text } = literal.variables.get(entry.key) ?? {}

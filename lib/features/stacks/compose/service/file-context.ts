@@ -1,4 +1,4 @@
-/** What the readers of a service are given. */
+/** The context in which the services of a Compose file are parsed. */
 
 import type { Declarations } from '../../../../model/nodes/driver-abilities.js'
 import type { InlineFiles } from '../inline-files.js'
@@ -25,5 +25,5 @@ export interface FileContext extends Omit<ParseContext, 'diagnostics'> {
   readonly containers?: ReadonlySet<string> | undefined
 }
 
-/** Name in the file → name in the cluster. */
+/** Maps the name of a secret or config in the file to its name in the cluster. */
 export type PayloadNames = ReadonlyMap<string, string>

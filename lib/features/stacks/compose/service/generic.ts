@@ -1,4 +1,7 @@
-/** Reads the three ways in which Compose reserves whole resources: `generic_resources`, `devices` of reservations, and `gpus`. */
+/**
+ * Reads the three ways in which a Compose service reserves countable resources such as GPUs: `generic_resources`, `devices` of
+ * reservations, and `gpus`.
+ */
 import { type GenericNeeds, gpuKind } from '../../../../model/nodes/generic.js'
 import { type Diagnostics, recordError, reportNoEffect, warnAt } from '../diagnostics.js'
 import { readCount, readText, type YamlField } from '../fields.js'
@@ -59,7 +62,10 @@ export const readGpus: FieldReader<readonly Need[]> = (field, diagnostics) => {
   return amount === undefined ? undefined : [[gpuKind, amount]]
 }
 
-/** Amounts within one key add up. Files often say the same under two keys, for Compose and for Swarm, so there the larger counts. */
+/**
+ * Amounts within one key are added up. Across keys, the largest counts, because files often state the same need twice: for
+ * Compose and for Swarm.
+ */
 export function genericOf(...keys: readonly (readonly Need[] | undefined)[]): GenericNeeds | undefined {
   const most = new Map<string, number>()
   for (const needs of keys) {

@@ -1,4 +1,4 @@
-/** Reads `healthcheck:` and `x-skein-ready:` of a service. */
+/** Reads a Compose service's `healthcheck:`, and its readiness check `x-skein-ready:`. */
 import type { HealthCheck, ReadyCheck } from '../../../../model/spec/health.js'
 import type { Diagnostics } from '../diagnostics.js'
 import { readCount, readDuration, readFlag, readText, reportUnexpected, type YamlField } from '../fields.js'

@@ -30,8 +30,9 @@ export type StackNetworks = ReadonlyMap<string, FileNetwork>
 interface FileNetwork {
   /** The name in the cluster. */
   readonly name: string
-  /** Undefined for an external network. */
+  /** The network that the deploy creates. Undefined for an external network. */
   readonly brought: StackNetwork | undefined
+  /** The value of `x-skein-routed`. */
   readonly routed: boolean | undefined
   readonly driver: string | undefined
   readonly isAttachable: boolean

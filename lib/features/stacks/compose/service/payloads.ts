@@ -1,4 +1,7 @@
-/** Reads `secrets:` and `configs:`, at the top level and in a service. */
+/**
+ * Reads `secrets:` and `configs:` of a Compose file, at the top level and in a service. "Payload" means either a secret or a
+ * config.
+ */
 
 import { checkPayloadName, type PayloadKind } from '../../../../model/data/payload.js'
 import { checkLabels } from '../../../../model/nodes/check-node.js'

@@ -1,4 +1,7 @@
-/** What the services of a stack say about each other: `depends_on`, `links` and the rules of placement. */
+/**
+ * Resolves the references between the services of a Compose file (`depends_on`, `links` and placement affinities), detects
+ * dependency cycles, and sorts services into start order.
+ */
 import { dependencyConditions, dependencyCycle, namesAwaited } from '../../../../model/spec/order.js'
 import type { Placement, ServiceSpec } from '../../../../model/spec/service.js'
 import type { Place } from '../../../../model/stacks/note.js'

@@ -1,4 +1,4 @@
-/** Reads the options of a route in `x-skein-routes`. */
+/** Reads the options of an HTTP route in a Compose file's `x-skein-routes`, such as authentication, CORS and rate limits. */
 import type { RouteOptions } from '../../../../model/traffic/route-options.js'
 import { type Diagnostics, recordError } from '../diagnostics.js'
 import {
@@ -20,7 +20,7 @@ const readHeaders: FieldReader<unknown> = (field, diagnostics) => readPairs(fiel
 const readRate: FieldReader<unknown> = (field, diagnostics) =>
   (field.source.kind === 'scalar' && parseRate(field.source.text)) || reportUnexpected(field, expectedRate, diagnostics)
 
-/** The keys whose field is not the key in camel case. */
+/** The YAML keys whose spec field is not simply the key in camel case. */
 const fieldOfKey: Readonly<Record<string, string>> = {
   max_age: 'maxAgeMs',
   min_size: 'minBytes',
@@ -30,7 +30,7 @@ const fieldOfKey: Readonly<Record<string, string>> = {
   max_body: 'bodyBytesMax',
 }
 
-/** The readers of the options, by their keys. `fieldsOf` renames their values. */
+/** A reader for each option, by its YAML key. `fieldsOf` then converts the keys to spec field names. */
 export function routeOptionReaders(readSecret: FieldReader<string>) {
   const shortOr = (short: FieldReader<unknown>, keys: Record<string, FieldReader<unknown>>): FieldReader<unknown> => {
     return (field, diagnostics) => (field.source.kind === 'scalar' ? short : section(keys))(field, diagnostics)
@@ -78,7 +78,7 @@ export function routeOptionReaders(readSecret: FieldReader<string>) {
   }
 }
 
-/** Gives the values of a map the names of a spec. The model checks them. */
+/** Converts YAML keys to spec field names. The values are validated later, with the whole spec. */
 export function fieldsOf(values: object): RouteOptions {
   const camel = (key: string): string => key.replace(/_(.)/g, (_all, letter: string) => letter.toUpperCase())
   return Object.fromEntries(Object.entries(values).map(([key, value]) => [fieldOfKey[key] ?? camel(key), value]))
@@ -95,7 +95,10 @@ export function keysOf(route: object): object {
   return Object.fromEntries(entries)
 }
 
-/** Elsewhere a key without a value counts as absent. Here a slip of the indentation would open the route. */
+/**
+ * Rejects an access rule without a value. Elsewhere such a key counts as absent, but here an indentation mistake would leave the
+ * route unprotected.
+ */
 export function rejectEmptyGuards(field: YamlField, diagnostics: Diagnostics): void {
   for (const { key, value } of field.source.kind === 'map' ? field.source.entries : [])
     if (['allow', 'deny', 'rate_limit', 'basic_auth', 'forward_auth'].includes(key) && isNothing(value))

@@ -1,4 +1,4 @@
-/** Reads `x-skein-routes:` of a service. */
+/** Reads a Compose service's `x-skein-routes:`, the hosts and paths whose HTTP requests skein's proxy sends to it. */
 import { type Route, shortRoute } from '../../../../model/traffic/http-route.js'
 import { recordError } from '../diagnostics.js'
 import { readFlag, readMemory, readText } from '../fields.js'

@@ -1,4 +1,7 @@
-/** Turns the keys of a service into a spec. */
+/**
+ * Turns the parsed keys of one Compose service (`declared`) into a service spec. Depending on its driver, the service runs as a
+ * container, or as a plain command without an image.
+ */
 
 import { builtContainerLabel } from '../../../../model/spec/built-container.js'
 import type { RestartPolicy, ServiceSpec, TaskTemplate } from '../../../../model/spec/service.js'
@@ -53,7 +56,7 @@ export function specOf(
     }),
   }
   checkTemplates(task, service, diagnostics)
-  // Compose has no jobs. There, a service is known to end only because another service waits for that.
+  // Compose has no jobs, so a service is inferred to be one if another service waits for it to complete.
   const isJob = service.isAwaited && driver.runsContainer && !deploy.update_config && !deploy.rollback_config
   const implied = omitUndefined({ mode: isJob ? 'replicated-job' : undefined, replicas: declared.scale })
   const mode = modeOf({ ...implied, ...deploy }, fieldAt(field, 'deploy'), diagnostics)
@@ -97,7 +100,10 @@ export function specOf(
   }
 }
 
-/** The other container is often a VPN. On the stack's default network, the task's traffic would bypass it. */
+/**
+ * `shared` means another container's network, which is not supported. That container is often a VPN, which traffic on the stack's
+ * default network would bypass. So the task gets no network unless it lists some.
+ */
 function networkModeOf({ network_mode: mode, networks }: FileService['declared']): 'host' | 'none' | undefined {
   if (mode !== 'shared') return mode
   return unlessEmpty(networks) === undefined ? 'none' : undefined
@@ -234,7 +240,10 @@ function checkTemplates({ env = {}, command = [] }: TaskTemplate, { field }: Fil
   if (command.some(hasTemplate)) warnAt(fieldAt(field, 'command'), reason, diagnostics)
 }
 
-/** An awaited service is not restarted. So `restart: "no"` holds even for a process, whose reader has reported that key. */
+/**
+ * A service whose completion is awaited is never restarted. That satisfies `restart: "no"` even for a process, so the note that
+ * this key has no effect is withdrawn.
+ */
 function noRestart({ field }: FileService, { notHonoured }: Diagnostics): RestartPolicy {
   const { path, source } = fieldAt(field, 'restart')
   const at = notHonoured.findIndex((note) => note.path === path)

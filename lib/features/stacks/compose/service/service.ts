@@ -1,4 +1,7 @@
-/** Reads the keys of one service. `service-spec.ts` turns them into a spec. */
+/**
+ * Reads the keys of one Compose service, and chooses its driver: the code that runs it as a container, a process or a function.
+ * The driver decides which keys apply. `service-spec.ts` turns the result into a spec.
+ */
 
 import { resolve, resolveOnNode } from '../../../../base/paths.js'
 import {
@@ -31,10 +34,10 @@ import { readDependencies } from './relations.js'
 import { routesReader } from './routes.js'
 import { plainTaskReaders } from './task-keys.js'
 
-/** The driver of a service, with what is known of it. */
+/** A service's driver, with its capabilities. */
 export interface FileDriver extends Abilities {
   readonly name: string
-  /** The service is read as Compose reads it. */
+  /** The service runs an image, so Compose's container keys apply. */
   readonly runsContainer: boolean
 }
 

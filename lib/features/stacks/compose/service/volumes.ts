@@ -20,7 +20,7 @@ const readDefinition = mapOf({
   driver_opts: readLabels,
   labels: readLabels,
   'x-skein-shared': readFlag,
-  // Ignoring this key would leave the user without the copies that they count on.
+  // Ignoring this key would leave the user without the backups that they rely on.
   'x-skein-backup': (field, diagnostics) =>
     recordError(field, 'belongs to the service that writes the volume; move it there', diagnostics),
   'x-skein-snapshots': (field, diagnostics) =>

@@ -1,6 +1,6 @@
 /**
- * One limit on all that reading a stack may expand to. Aliases, `extends`, `include`, env files, variables and port ranges each
- * multiply a small file, so a limit on the file's size alone bounds neither time nor memory.
+ * A single limit on how far a stack's Compose files may expand while they are parsed. Aliases, `extends`, `include`, env files,
+ * variables and port ranges can each multiply a small file, so a limit on the file's size alone bounds neither time nor memory.
  */
 import type { Place } from '../../../../model/stacks/note.js'
 import type { SourceList, SourceMap, SourceNode } from './source-tree.js'
@@ -12,7 +12,10 @@ export const valueBytes = 128
 /** Readers recurse, so a deeper value could exhaust the stack. */
 export const depthMax = 64
 
-/** Ends the reading at once, because going on would take the time that the budget saves. */
+/**
+ * Thrown instead of being collected like other errors, because continuing to parse would take the time that the budget is meant
+ * to save.
+ */
 export class OverBudgetError extends Error {
   readonly location: Place
 
@@ -40,7 +43,7 @@ export class ParseBudget {
 /** No reader looks deeper into a service or another definition. Only merging and comparing do. */
 const readDepth = 8
 
-/** A value with its aliases written out. */
+/** The depth and size of a value once its YAML aliases are expanded. */
 interface Extent {
   readonly depth: number
   /** At index n, the size of the value's first n levels. The last item is the size of the whole value. */

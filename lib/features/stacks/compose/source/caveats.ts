@@ -1,6 +1,9 @@
 /**
- * Where Compose's result is probably not what the author meant, skein keeps its own and warns. A value carries the warning through
- * later merges, so that only values that are used give one.
+ * When Compose files are merged, Docker Compose sometimes gives a result that the author probably did not intend. skein then
+ * keeps its own result, and attaches a warning (a "caveat") to the value. The caveat follows the value through later merges, so
+ * only values that end up being used produce a warning.
+ *
+ * `base` is the earlier value, `over` the overriding one, and `merged` skein's result.
  */
 import { pathTo } from '../../../../model/validate.js'
 import { type Diagnostics, warnAt } from '../diagnostics.js'
@@ -46,7 +49,7 @@ export function withHostCaveats(merged: SourceNode, base: SourceNode): SourceNod
   })
 }
 
-/** Compose skips a pair that its list has already, even if another value has replaced that pair since. */
+/** Compose ignores a `KEY=VALUE` pair that it has seen before, even if another value has overridden that pair since. */
 export function withRepeatCaveats(merged: SourceMap, base: SourceMap, over: SourceMap): SourceMap {
   const textOf = ({ key, value }: SourceEntry): string => (isNothing(value) ? key : `${key}=${scalarText(value)}`)
   const tagged = new Set(over.entries.flatMap(({ key, merge }) => (merge === undefined ? [] : key)))
@@ -65,7 +68,7 @@ export function withRepeatCaveats(merged: SourceMap, base: SourceMap, over: Sour
   return { ...merged, entries, listed }
 }
 
-/** The same holds for mounts and devices. */
+/** Compose likewise ignores a repeated mount or device that was overridden in between. */
 export function withRepeatedItems(merged: SourceList, base: SourceList): SourceList {
   const [earlier, retained] = [new Set(base.replaced?.map(scalarText)), new Set(merged.items.map(scalarText))]
   const items = merged.items.map((item) =>

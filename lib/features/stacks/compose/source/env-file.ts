@@ -1,4 +1,4 @@
-/** The text of a file of KEY=VALUE lines: the `.env` beside a stack file, an `env_file`, an `--env-file`. */
+/** Parses files of KEY=VALUE lines: the `.env` next to a stack file, an `env_file`, or an `--env-file`. */
 
 import { type DecodedText, encodingHint } from '../../../../base/text/decode-text.js'
 import type { StackMode } from '../../../../model/stacks/stack-mode.js'
@@ -28,7 +28,7 @@ export interface EnvVariable {
   /** Why the value is invalid. This is an error only if the variable is used. */
   readonly problem?: string
   readonly isTooLong?: true
-  /** A warning that Compose gets another value. */
+  /** A warning that Docker Compose would read a different value. */
   readonly caveat?: string
   /** Unset variables that the value refers to. Each became the empty string. */
   readonly unset: readonly string[]
@@ -116,7 +116,10 @@ export function readEnvText({ text: input, damaged }: DecodedText, env: Environm
   return { variables, unreadable }
 }
 
-/** Reads one of several files. For Compose a file's own lines win over earlier files in its values. For Swarm they lose. */
+/**
+ * Reads one of several env files. When a value refers to a variable, Compose prefers this file's own lines to earlier files, and
+ * Swarm prefers the earlier files.
+ */
 export function readLaterEnvText(content: DecodedText, outside: LookUp, earlierFiles: LookUp, dialect: StackMode): EnvText {
   return dialect === 'compose'
     ? readEnvText(content, outside, earlierFiles)
@@ -154,7 +157,7 @@ export function valuesOf({ variables }: EnvText): EnvFile['vars'] {
   return Object.fromEntries(found.map(({ name, value }) => [name, value as string]))
 }
 
-/** Compose first exports these variables of its files, and then reads the files again. */
+/** The `COMPOSE_` variables. Compose first exports these from its env files, and then reads the files again. */
 export function settingsAmong(vars: Environment): Environment {
   return Object.fromEntries(Object.entries(vars).filter(([name]) => name.startsWith('COMPOSE_')))
 }

@@ -1,4 +1,4 @@
-/** Gives a service its variables: those of `env_file`, under those of `environment`. */
+/** Merges a Compose service's `env_file` and `environment`, of which the latter wins, and fills in the keys that have no value. */
 
 import { pathTo } from '../../../../model/validate.js'
 import type { YamlField } from '../fields.js'

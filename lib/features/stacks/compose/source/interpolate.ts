@@ -1,10 +1,11 @@
+/** Substitutes variables such as `${TAG:-latest}` in the values of Compose files and env files. */
 import { unreachable } from '../../../../base/assert.js'
 import { dismissPromise } from '../../../../base/user-code.js'
 
 /** The values of variables, by name. */
 export type Environment = Readonly<Record<string, string | undefined>>
 
-/** Looks up a variable. May throw a `InterpolationError` to reject the text that uses the variable. */
+/** Looks up a variable. May throw an `InterpolationError` to reject the text that uses the variable. */
 export type LookUp = (name: string) => string | undefined
 
 /** Why a text cannot be interpolated. */
@@ -21,7 +22,10 @@ type Part = string | { readonly name: string; readonly operator: Operator | unde
 const nameForm = /[A-Za-z_][A-Za-z0-9_]*/y
 const operatorForm = /:?[-?+]/y
 const depthMax = 32
-/** Variables that name each other twice double in each line. No value of a spec or config can be this long. */
+/**
+ * Stops exponential growth: if each variable uses the previous one twice, the length doubles on every line. No valid value of a
+ * spec or config is this long.
+ */
 const charsMax = 4 * 1024 * 1024
 
 /** Unlike other refusals, this one also rejects every later variable that uses the value. */
@@ -54,7 +58,10 @@ export function valueIn(env: Environment, name: string): string | undefined {
   return Object.hasOwn(env, name) ? env[name] : undefined
 }
 
-/** Parts from `from` on: up to the closing brace when nested, else to the end. */
+/**
+ * Splits the text into literals and variable references, starting at `from`. Stops at the closing brace when nested, otherwise at
+ * the end.
+ */
 function parse(text: string, from: number, depth: number): { readonly parts: readonly Part[]; readonly end: number } {
   if (depth > depthMax) throw new InterpolationError(`\${…} is nested more than ${depthMax} deep`)
   const parts: Part[] = []

@@ -8,8 +8,9 @@ interface IndexedFile {
 }
 
 /**
- * The lines of several files in one sequence of numbers, as in Go's `token.FileSet`: a note carries one number, and the file is found
- * by it afterwards. The lines of the first file keep their numbers.
+ * Numbers the lines of all files of a stack in one sequence, like Go's `token.FileSet`. A parsed value, error or warning then
+ * needs only one number, from which its file can be looked up even after the files are merged. The lines of the first file keep
+ * their numbers.
  */
 export class LineIndex {
   readonly #files: IndexedFile[] = []
@@ -28,7 +29,7 @@ export class LineIndex {
     return this.#fileOf(line)?.dir ?? '/'
   }
 
-  /** The variables that this line sees. An included file has its own. */
+  /** The variables in scope on this line. An included file has its own. */
   variablesOf(line: number): Variables | undefined {
     return this.#fileOf(line)?.variables
   }

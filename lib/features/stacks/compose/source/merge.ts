@@ -1,4 +1,8 @@
-/** Merges stack files as Compose does, or as `docker stack deploy` does: a later file extends and overrides earlier ones. */
+/**
+ * Merges parsed Compose files: a later file extends and overrides earlier ones. `dialect` selects the rules of `docker compose`
+ * or those of `docker stack deploy` (Swarm). Where skein's result deliberately differs from Compose's, the value gets a caveat: a
+ * warning that is shown if the value is used.
+ */
 import { posix } from 'node:path'
 import type { StackMode } from '../../../../model/stacks/stack-mode.js'
 import { withDependencyCaveats, withHostCaveats, withRepeatCaveats, withRepeatedItems } from './caveats.js'
@@ -7,7 +11,10 @@ import type { SourceEntry, SourceMap, SourceNode } from './source-tree.js'
 
 /** Lists that a later file replaces as a whole. */
 const wholes: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test', 'x-skein-pre-deploy', 'before'])
-/** Lists in which a later item replaces an earlier item with the same source or target, and where a relative target starts. */
+/**
+ * Lists in which a later item replaces an earlier item with the same source or target. Each maps to the base directory of
+ * relative targets.
+ */
 const uses = new Map([
   ['secrets', '/run/secrets'],
   ['configs', '/'],
@@ -134,7 +141,7 @@ function mergeAsCompose(key: string, base: SourceNode, over: SourceNode): Source
   const [first, second] = pairs.has(key) ? [asMap(base), asMap(over)] : []
   if (first !== undefined && second !== undefined) {
     if (key === 'networks' || key === 'depends_on') return mergeMaps(first, second, (_, a, b) => mergeAsCompose('', a, b))
-    // A tag finds no key in a list.
+    // If the earlier value is a list, `!reset` on a single key has no effect.
     const later = base.kind === 'list' || first.listed ? withoutResets(second) : second
     return withRepeatCaveats(
       mergeMaps(first, later, (_, _earlier, last) => last),
@@ -152,7 +159,7 @@ function mergeAsCompose(key: string, base: SourceNode, over: SourceNode): Source
   return withRepeatedItems({ ...base, items: [...items.values()] }, base)
 }
 
-/** What makes two items of a list the same for Compose. The readers of ports and env files know more about theirs. */
+/** The key by which Compose detects duplicate list items. The parsers of ports and env files apply further rules of their own. */
 function identityOf(list: string, item: SourceNode): string | undefined {
   const text = textOf(item)
   const [folder, source] = [uses.get(list), text ?? textAt(item, 'source')]

@@ -28,7 +28,7 @@ export class ReferencedFiles {
 /** Reads at most `bytesMax` bytes from the start of a file. */
 export type ReadFile = (file: string, bytesMax: number) => Promise<Uint8Array>
 
-/** Accepts a plain function from the app, and checks its results. */
+/** Wraps the caller's `read` option to validate what it returns. A string is converted to bytes. */
 export function checkedRead(read: ReadFile): ReadFile {
   return async (file, bytesMax) => {
     const bytes = await read(file, bytesMax)
@@ -37,7 +37,7 @@ export function checkedRead(read: ReadFile): ReadFile {
   }
 }
 
-/** For people: why a file could not be read. */
+/** A human-readable reason why a file could not be read. */
 export function readFailureReason(error: unknown): string {
   switch (codeOf(error)) {
     case 'ENOENT':

@@ -1,4 +1,7 @@
-/** Resolves `extends`, so that each service of a stack file is self-contained. */
+/**
+ * Resolves `extends`, so that each service of a Compose file is self-contained. The work is charged to `diagnostics.budget`,
+ * which aborts parsing if a stack expands too far.
+ */
 
 import { dirname, resolve } from '../../../../base/paths.js'
 import { encodingHint } from '../../../../base/text/decode-text.js'
@@ -66,7 +69,7 @@ export class ServiceFiles {
     const base = this.#baseOf(at, origin, depth)
     if (base === undefined) return own
     diagnostics.budget.spend(totalBytesOf(base), at)
-    // In Compose, a tag concerns only the service that has it.
+    // In Compose, `!reset` and `!override` apply only to the service that has them, and are not inherited.
     return mergeServices(dialect === 'compose' && base.kind === 'map' ? withoutResets(base) : base, own, dialect)
   }
 
@@ -101,7 +104,7 @@ export class ServiceFiles {
     const fileName = file && readText(file, diagnostics)
     if (name === undefined || (file !== undefined && fileName === undefined)) return undefined
     const from = file === undefined ? origin : this.#otherFile(resolve(origin.dir, fileName ?? ''), file)
-    // Each search passes the other services, and so does the search for a similar name.
+    // Charge for a linear scan of the services. A miss costs more, because it also searches for a similar name.
     const serviceCount = from?.services?.kind === 'map' ? from.services.entries.length : 0
     const found = (from?.services && entryOf(from.services, name)) ?? (from?.included && entryOf(from.included, name))
     diagnostics.budget.spend(found === undefined ? valueBytes * serviceCount : serviceCount, at)

@@ -7,7 +7,10 @@ export interface SourceMap {
   readonly kind: 'map'
   readonly line: number
   readonly entries: readonly SourceEntry[]
-  /** Once Compose has merged pairs, it holds them as this list. It removes the replaced ones only at the end of a file. */
+  /**
+   * Compose represents merged key-value pairs, such as `environment`, as a list, and removes overridden pairs only at the end of
+   * a file. This mirrors that list.
+   */
   readonly listed?: readonly SourceEntry[]
 }
 
@@ -36,7 +39,7 @@ export interface SourceScalar {
   readonly text: string
   /** A warning that skein deliberately gets another value than Compose. It applies if the value is used. */
   readonly caveat?: string
-  /** The `env_file` that gave this value, if Swarm's literal reading of it gives another. */
+  /** The `env_file` that this value came from. Set only if Swarm, which reads env files literally, would get a different value. */
   readonly parsedFrom?: string
   /** This item of a list repeats one that `extends` had replaced, so Compose skips it. */
   readonly isRepeated?: boolean

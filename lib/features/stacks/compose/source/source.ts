@@ -1,3 +1,8 @@
+/**
+ * Parses the YAML of a Compose file into a `SourceNode` tree, whose values carry line numbers, and interpolates its variables.
+ * Errors are collected in `diagnostics.problems`. The work is charged, in bytes, to `diagnostics.budget`, which throws if a file
+ * is too large or its aliases expand too far.
+ */
 import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseAllDocuments } from 'yaml'
 import { messageOf } from '../../../../base/errors.js'
 import { pathTo } from '../../../../model/validate.js'
@@ -7,9 +12,9 @@ import type { SourceEntry, SourceMap, SourceNode, SourceScalar } from './source-
 import { unquotedCaveat } from './unquoted.js'
 import type { Variables } from './variables.js'
 
-/** Parsing is slow, so a character of YAML costs more than one of a value. The budget allows for 4 MiB of YAML in all. */
+/** The budget cost of one character of YAML. It is high because parsing is slow, and allows for 4 MiB of YAML in all. */
 const characterBytes = 16
-/** Allows for 2,000 files, which take about a second to read. */
+/** The fixed budget cost of a file. It allows for 2,000 files, which take about a second to read. */
 const fileBytes = 32 * 1024
 
 const mergeTags: Readonly<Record<string, SourceEntry['merge']>> = { '!reset': 'reset', '!override': 'override' }
@@ -174,7 +179,7 @@ export function interpolateSource(root: SourceNode, variables: Variables, diagno
   const visit = (source: SourceNode, path: string): SourceNode => {
     const after = done.get(source) ?? replace(source, path)
     done.set(source, after)
-    // A printed stack repeats a text wherever an alias names it, at any depth.
+    // Charge for every use, because printing the stack repeats the string for each alias, at any depth.
     if (after.kind === 'scalar') diagnostics.budget.spend(after.text.length, { path, line: after.line })
     return after
   }
@@ -196,7 +201,10 @@ export function interpolateSource(root: SourceNode, variables: Variables, diagno
   return full
 }
 
-/** Pays for the written-out size of each service or other definition. Nothing reads the values of top-level `x-` keys. */
+/**
+ * Charges the budget for the size of each service or other definition, with aliases expanded. Top-level `x-` keys are free,
+ * because nothing reads their values.
+ */
 function pay(root: SourceNode, { budget }: Diagnostics): void {
   if (root.kind !== 'map') return
   for (const { key, line, value } of root.entries) {

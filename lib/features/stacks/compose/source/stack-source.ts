@@ -1,4 +1,8 @@
-/** Combines the files of a stack into one source, with `include` and `extends` resolved. */
+/**
+ * Combines the Compose files of a stack into one YAML tree, with variables, `include` and `extends` resolved. `dialect` selects
+ * the rules of `docker compose` or those of `docker stack deploy` (Swarm). The work is charged to `diagnostics.budget`, which
+ * aborts parsing if a stack expands too far.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { basename, dirname, resolve } from '../../../../base/paths.js'
 import type { Place } from '../../../../model/stacks/note.js'
@@ -17,7 +21,7 @@ import type { SourceEntry, SourceMap, SourceNode } from './source-tree.js'
 
 /** One of the files of a stack. */
 export interface StackText {
-  /** The file name shown in notes. */
+  /** The file name shown in errors and warnings. */
   readonly file: string
   readonly text: string
 }
@@ -131,7 +135,7 @@ function overIncluded(own: SourceMap, included: SourceMap | undefined, reading: 
   )
 }
 
-/** A path, or a map of `path`, `project_directory` and `env_file`. */
+/** Loads one entry of `include`, which is a path, or a map of `path`, `project_directory` and `env_file`. */
 function readIncluded(at: YamlField, dir: string, reading: ParseContext, includedBy: readonly string[]): SourceMap | undefined {
   const { diagnostics, contents, variables, dialect } = reading
   let paths: readonly string[] = []

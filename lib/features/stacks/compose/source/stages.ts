@@ -1,4 +1,7 @@
-/** The stages that follow `settings.ts`, in Compose's order: project name, interpolation, merging, profiles, env files. Pure. */
+/**
+ * Turns the texts of a stack's Compose files into one resolved YAML tree, without I/O. The stages run after `settings.ts`, in
+ * Compose's order: project name, interpolation, merging, profiles, env files.
+ */
 
 import { basename } from '../../../../base/paths.js'
 import { pathTo } from '../../../../model/validate.js'
@@ -50,7 +53,7 @@ export function readProject(
   return { stack, source, inactive }
 }
 
-/** Removes what the name of a stack cannot have. */
+/** Strips the characters that are invalid in a stack name. */
 export function asStackName(text: string): string {
   return text.replace(/^[\W_]+|[^-\w]/g, '')
 }
@@ -65,7 +68,10 @@ function defaultName(written: string | undefined, dir: string, { dialect, variab
   return name || 'stack'
 }
 
-/** Interpolating the whole file reports the problems of this text. */
+/**
+ * The last top-level `name` in the files, interpolated. Errors are discarded here, because interpolating the whole file reports
+ * them later.
+ */
 function writtenName(sources: readonly SourceNode[], { variables }: ParseContext): string | undefined {
   const text = sources.map(nameIn).findLast(Boolean)
   return text && variables.fillIn(text, { path: 'name', line: 1 }, emptyDiagnostics())

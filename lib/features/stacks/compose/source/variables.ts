@@ -8,7 +8,7 @@ interface DotEnv {
   /** A later file wins, and may use the variables of earlier ones. */
   readonly paths: readonly string[]
   readonly contents: ReferencedFiles
-  /** Its COMPOSE_ variables apply from its first line. */
+  /** If true, the file's COMPOSE_ variables are visible to all its lines, even those above their definition. */
   readonly exportsSettings?: boolean
 }
 
@@ -16,7 +16,7 @@ interface EnvFileText extends EnvText {
   readonly path: string
 }
 
-/** More lines that set nothing mean that the file has another format. */
+/** Limits the warnings about unparsable lines. A file with more of them is in some other format. */
 const displayedBadLinesMax = 5
 
 /**
@@ -30,7 +30,7 @@ export class Variables {
   readonly #outside: Environment | Variables
   readonly #dotEnv: DotEnv | undefined
   readonly #ifUnset: 'warn' | 'refuse'
-  /** Shared with the variables below these. */
+  /** Warnings by file and line. Shared with every instance that `over` derives from this one. */
   readonly #notes: Map<string, Note>
   #files: readonly EnvFileText[] | undefined
   #project: string | undefined
@@ -48,7 +48,7 @@ export class Variables {
     return [...this.#notes.values()]
   }
 
-  /** From now on, COMPOSE_PROJECT_NAME is this name, whatever the shell or `.env` say. */
+  /** Fixes COMPOSE_PROJECT_NAME to this name, overriding the shell and `.env`. */
   setProject(name: string): void {
     this.#project = name
   }
@@ -122,7 +122,10 @@ export class Variables {
     return this.#outer(name)
   }
 
-  /** Compose reads `.env` before it names the project, so the file's values see only this. */
+  /**
+   * Looks a variable up in the shell or the enclosing scope. Values in `.env` use this lookup, because Compose reads that file
+   * before it determines the project name.
+   */
   #outer(name: string): string | undefined {
     return this.#outside instanceof Variables ? this.#outside.#lookUp(name) : valueIn(this.#outside, name)
   }

@@ -1,4 +1,8 @@
-/** The guards that Traefik's own flags and variables put on an entry point. They apply to every router of that entry point. Pure. */
+/**
+ * Finds the middlewares and TLS options that a Traefik service's flags and variables set on an entry point. They apply to every
+ * router of that entry point, so those that may restrict access ("guards") are copied into each router's labels before the labels
+ * are converted to skein routes.
+ */
 
 import { fieldAt } from '../readers.js'
 import type { FileService } from '../service/service.js'
@@ -13,7 +17,10 @@ export interface EntrySetting extends TraefikLabel {
   readonly key: string
 }
 
-/** An image of any name may hold Traefik, so the settings of every service count. */
+/**
+ * Extracts the settings from a service's entrypoint, command and environment. Any image may contain Traefik, so this applies to
+ * every service.
+ */
 export function entrySettingsOf({ declared, field }: FileService): readonly EntrySetting[] {
   const environment = Object.entries(declared.environment ?? {})
     .filter(([name]) => name.startsWith('TRAEFIK_'))

@@ -1,4 +1,8 @@
-/** The middlewares that the labels of a stack define. A router may use those of any service. Pure. */
+/**
+ * Collects the Traefik middlewares that a stack's labels define, and converts them to options for the routes of skein's own
+ * proxy. A router may use a middleware of any service. A middleware that cannot be converted might restrict access, so it gets a
+ * `blocker`, which prevents the route from being created.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError } from '../../../../base/errors.js'
 import { schemaOf } from '../../../../model/spec/spec-field.js'
@@ -29,7 +33,7 @@ export interface Middleware {
 const definition = /^traefik\.http\.middlewares\.([^.]+)\.(.+)$/
 const optionsSchema = schemaOf(routeOptionFields)
 const secretNameMax = 64
-/** Chains may name each other, so their members multiply or form a circle. */
+/** Limits the expansion of chains, which may nest or form a cycle. */
 const chainedMax = 64
 
 export class Middlewares {
@@ -73,7 +77,9 @@ export class Middlewares {
     return itemsOf(label).flatMap(expand)
   }
 
-  /** Labels define the middlewares of Docker's providers only. `auth@file` is another middleware than the labels' `auth`. */
+  /**
+   * Labels define middlewares only for Traefik's Docker and Swarm providers, so `auth@file` does not refer to the labels' `auth`.
+   */
   #find(written: string, { key }: FileService): Middleware {
     const name = written.toLowerCase().replace(/@(?:docker|swarm)$/, '')
     const own = this.#definitions.get(name)?.get(key)
@@ -110,7 +116,8 @@ export class Middlewares {
     const options = { ...input, ...(input.basicAuth && { basicAuth: { ...input.basicAuth, ...users } }) }
     const fault = faultOf(options)
     if (fault !== undefined) {
-      // Such a guard may be valid for a Traefik that runs in the stack, so it costs only the routes.
+      // An access rule that skein rejects may be valid for a Traefik that runs in the stack. It blocks the routes, but does not
+      // fail the deploy.
       if (!isRestricted(options)) recordError(([...labels.values()] as [TraefikLabel])[0].location, fault, this.#diagnostics)
       return unusable(`the middleware ${name} cannot be used (${fault})`)
     }
@@ -119,7 +126,7 @@ export class Middlewares {
     return { labels, options, ...(kindName === 'chain' && { members: settings.list('middlewares') ?? [] }) }
   }
 
-  /** A spec names a secret, so the users in a label become a secret of the stack. */
+  /** A route's basic auth reads its users from a secret, so users that are listed in a label become a new secret of the stack. */
   #usersOf(name: string, settings: TraefikSettings): { readonly secret?: string; readonly blocker?: string } {
     const { stack, secrets } = this.#context
     const [label, file] = [settings.label('users'), settings.text('usersfile')]
@@ -145,7 +152,7 @@ export class Middlewares {
   }
 }
 
-/** Why the model refuses the options. */
+/** The validation error of the options, or undefined if they are valid. */
 export function faultOf(options: RouteOptions): string | undefined {
   try {
     checkSchema(optionsSchema, options, '')
@@ -156,7 +163,7 @@ export function faultOf(options: RouteOptions): string | undefined {
   }
 }
 
-/** Undefined if both have a guard of one kind, and the guards differ. Otherwise the later options win. */
+/** Returns undefined if both set the same kind of access rule to different values. Otherwise the later options win. */
 export function mergeRouteOptions<Options extends RouteOptions>(first: Options, second: Options): Options | undefined {
   const differs = (name: keyof RouteOptions): boolean =>
     first[name] !== undefined && second[name] !== undefined && !isDeepStrictEqual(first[name], second[name])

@@ -49,9 +49,9 @@ export class TraefikSettings {
 }
 
 export interface MiddlewareKind {
-  /** Basic auth lacks its secret, which `traefik-middlewares` adds. */
+  /** For basic auth, the secret is a placeholder, which `traefik-middlewares.ts` replaces. */
   read(settings: TraefikSettings): RouteOptions
-  /** The settings that guard nothing, so that the route is made although they have no effect. */
+  /** Matches the settings that do not restrict access. The route is still created if such a setting is unsupported. */
   readonly harmless: RegExp
 }
 
@@ -62,7 +62,8 @@ const addressList: MiddlewareKind = {
 }
 
 export const middlewareKinds: Readonly<Record<string, MiddlewareKind>> = {
-  // A route with a certificate redirects to HTTPS by itself. `traefik` reads these two kinds.
+  // `traefik.ts` interprets the next two kinds, so their labels are only marked as read here. A route with a certificate
+  // redirects to HTTPS automatically.
   redirectscheme: {
     read(settings) {
       if (settings.unread.get('scheme')?.value === 'https') settings.label('scheme')
@@ -135,7 +136,10 @@ export const middlewareKinds: Readonly<Record<string, MiddlewareKind>> = {
   },
 }
 
-/** With Traefik's defaults: no limit without an average, and a burst of 1. A malformed value becomes NaN, which the model refuses. */
+/**
+ * Uses Traefik's defaults: no limit without an average, and a burst of 1. A malformed value becomes NaN, which fails validation
+ * later.
+ */
 function rateLimitOf(settings: TraefikSettings): RouteOptions {
   const [requests, burst] = [Number(settings.text('average') ?? 0), Number(settings.text('burst') ?? 1)]
   const period = settings.text('period') ?? '1s'

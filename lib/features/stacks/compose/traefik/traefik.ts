@@ -1,4 +1,10 @@
-/** Turns Traefik's routers into routes. A router that is not plainly public gives none. Labels without effect are reported. */
+/**
+ * Converts the Traefik router labels of a Compose service to routes of skein's own proxy, and reports labels that have no effect.
+ *
+ * The conversion must never expose what Traefik would protect. A "guard" is an option that restricts access, such as
+ * authentication or an IP allow list. If a router may be private, or its guard cannot be converted, its routes are withheld,
+ * along with any wider route of the service that would serve the same requests.
+ */
 
 import type { Place } from '../../../../model/stacks/note.js'
 import { hostPatterns, isBelow, pathForm, type Route, routeKey, sharesHost } from '../../../../model/traffic/http-route.js'
@@ -19,12 +25,15 @@ const knownScheme = /^traefik\.http\.services\.[^.]+\.loadbalancer\.server\.sche
 const otherKnownLabel =
   /^traefik\.(?:enable|http\.routers\.[^.]+\.(?:rule|service|middlewares|entrypoints|tls|tls\.certresolver|tls\.options)|http\.services\.[^.]+\.loadbalancer\.sticky(?:\.cookie(?:\.(?:name|maxage|secure|httponly|samesite|domain))?)?)$/
 const secureEntryPoint = /^(?:websecure|https)$/i
-/** Stands for a path that is not known, which any route may cover. */
+/** A placeholder for an unknown path. Every route is assumed to match it. */
 const anyPath = '*'
-/** Hosts, paths and prefixes multiply, and each result is compared with all others. A service may keep 100 routes of them. */
+/**
+ * Limits the combinations of hosts, paths and prefixes, because each is compared with all the others. A service may end up with
+ * at most 100 routes.
+ */
 const matchesMax = 1_000
 
-/** Why a router gives no route, although its rule could be one. */
+/** Why a router's routes are withheld, even if its rule can be converted. */
 interface Restriction {
   readonly location: Place
   readonly why: string
@@ -192,8 +201,8 @@ function redirectOf(labels: TraefikLabels, router: string, middlewares: readonly
 }
 
 /**
- * A router that redirects often has a wider rule than the router that serves, and must not open the difference. If all routers
- * redirect, TLS ends before Traefik, and they do serve.
+ * A router that redirects to HTTPS often has a wider rule than the router that serves, and the extra requests must not become
+ * public. If all routers redirect, TLS is terminated in front of Traefik, and they do serve requests.
  */
 function withRedirectsRestricted(routers: readonly Router[]): readonly Router[] {
   const serving = routers.filter(({ redirect }) => redirect === undefined)
@@ -234,7 +243,10 @@ function privacyOf(
   return { location: entryPoints.location, why, guarded: matches }
 }
 
-/** A service from Traefik's files is unknown. Only if all routers name it must it be the labelled container. */
+/**
+ * Whether a router sends its requests somewhere other than the labelled container. An `@file` service is unknown, and is taken to
+ * be the container only if all routers name it.
+ */
 function leadsElsewhere(labels: TraefikLabels, { value }: TraefikLabel): boolean {
   if (!value.endsWith('@file')) return value === 'noop@internal'
   const routers = [...labels.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? [])
@@ -262,7 +274,10 @@ function merged(routers: readonly Router[]): { readonly all: readonly Route[]; r
   return { all: [...byKey.values()], conflicts }
 }
 
-/** Here the longest path wins, and in Traefik the highest priority. A route gets the guards of the routers that would beat its own. */
+/**
+ * skein picks the route with the longest path, and Traefik the router with the highest priority. A route therefore inherits the
+ * guards of the routers that Traefik would prefer to its own.
+ */
 function withGuardsInherited(routers: readonly Router[]): readonly Router[] {
   const guarding = routers.filter(({ guard, redirect }) => guard && !redirect).sort((a, b) => a.priority - b.priority)
   return routers.map((router) => {
@@ -307,7 +322,9 @@ function plainPath(path: string): string {
   return path.replace(/(?<=.)\/$/, '')
 }
 
-/** Traefik has certificates in its own files, which the labels do not name. */
+/**
+ * Warns if a TLS router becomes a plain HTTP route. Traefik may have certificates in its own files, which the labels do not name.
+ */
 function warnOfClearText(
   labels: TraefikLabels,
   { name, routes }: Router,

@@ -1,4 +1,7 @@
-/** Keeps a deploy from taking a site offline because its Traefik labels no longer give a route. Pure. */
+/**
+ * Rejects a deploy that would take a live site offline. A route is "withheld" when its Traefik labels cannot be converted safely.
+ * If such a route is being served now, the user must decide about it in `x-skein-routes`.
+ */
 import { SkeinError } from '../../../../base/errors.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import type { Note } from '../../../../model/stacks/note.js'

@@ -67,13 +67,16 @@ export function parseTmpfs(text: string): ParsedMount<TmpfsMount> {
   return { mount, ignored }
 }
 
-/** The source of a bind mount, as the nodes name it. */
+/** The source of a bind mount, in the path syntax of the nodes. */
 export function hostPath(path: string, bases: BaseDirs): string {
   const absolute = clientPath(path, bases)
   return isWindowsPath(bases.dir ?? '') ? nodePath(absolute) : absolute
 }
 
-/** Makes a path absolute. Without the directory that it starts at, the path stays as it is, and validation refuses it. */
+/**
+ * Makes a path absolute on the client. If the base directory is unknown, the path is returned unchanged, and fails validation
+ * later.
+ */
 export function clientPath(path: string, { dir, home = '~' }: BaseDirs): string {
   if (path === '~' || path.startsWith('~/') || (isWindowsPath(home) && path.startsWith('~\\'))) return `${home}${path.slice(1)}`
   return path.startsWith('/') || dir === undefined ? path : resolve(dir, path)

@@ -1,4 +1,7 @@
-/** The addresses of the pages, such as `#/services/shop/web`. They hold names, so they outlast a service that is created again. */
+/**
+ * Hash routing for the dashboard, with URLs such as `#/services/shop/web`. They use names instead of ids, so that links still
+ * work after a service is recreated.
+ */
 import { useEffect, useState } from 'preact/hooks'
 
 export type PageKind = 'services' | 'stacks' | 'nodes' | 'queues' | 'terminal' | 'logs' | 'stack-logs'

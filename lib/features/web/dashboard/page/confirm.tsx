@@ -1,3 +1,7 @@
+/**
+ * The dashboard's action buttons, and the confirmation dialog that sends the action. Buttons are disabled while the page's data
+ * may be stale (`isOld`).
+ */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { DashboardAction, PlanLine, ServiceActionName, ServiceRow } from '../protocol.js'
 import { sendAction } from './connection.js'

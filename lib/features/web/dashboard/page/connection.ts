@@ -1,4 +1,7 @@
-/** The page's requests. The session's token lives in the browser's storage, which no other origin can read. */
+/**
+ * The browser's client for the dashboard API: sign-in, reads, actions and newline-delimited JSON streams. The session token is
+ * kept in web storage, which no other origin can read.
+ */
 import { type DashboardAction, heartbeatMs, type ReadResponses, type SessionResponse } from '../protocol.js'
 
 export class UnauthorizedError extends Error {}
@@ -11,14 +14,14 @@ interface Reader<T> {
 }
 
 const reconnectMs = 1_000
-/** The cluster has refused the stream. It is not repeated at once. */
+/** The longer delay before reconnecting, after the cluster has rejected the stream. */
 const rejectedMs = 5_000
 /** The pause after each batch, so that a flood of lines leaves time for input. */
 const batchMs = 50
 
 class RejectedError extends Error {}
 
-/** A tab keeps its own session. A new tab, opened at the address of a service, continues the latest. */
+/** Each tab keeps its own session. A new tab continues the most recent one. */
 export function sessionToken(): string {
   return sessionStorage.getItem('token') ?? localStorage.getItem('token') ?? ''
 }

@@ -1,4 +1,7 @@
-/** What every panel knows: the tables, the session, and how to propose an action. */
+/**
+ * The context that all components of the dashboard share: the cluster's live data, the session, and `propose`, which opens the
+ * confirmation dialog for an action.
+ */
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
 import type {
@@ -27,7 +30,7 @@ export interface DashboardState {
   /** The tables may be out of date, and the cluster would accept no change. */
   readonly isOld: boolean
   readonly leader: string | undefined
-  /** Trouble first, as are the nodes. */
+  /** Services and nodes are sorted with the unhealthy ones first. */
   readonly services: readonly ServiceRow[]
   readonly nodes: readonly NodeRow[]
   readonly tasks: readonly DashboardTaskRow[]

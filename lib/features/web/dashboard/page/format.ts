@@ -1,4 +1,4 @@
-/** Numbers as text. */
+/** Formats numbers, sizes and times for the dashboard. */
 
 const digits = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 })
 const smallDigits = new Intl.NumberFormat('en', { maximumSignificantDigits: 2 })

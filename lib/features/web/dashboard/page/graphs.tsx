@@ -1,4 +1,4 @@
-/** The last hour. The library that draws it is loaded with the first graph. */
+/** The dashboard's graphs of the last hour's metrics. The chart library is loaded with the first graph. */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { DashboardMetrics, Throughput, UsageDataPoint } from '../protocol.js'
 import { timeOfDay } from './format.js'

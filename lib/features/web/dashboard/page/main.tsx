@@ -1,3 +1,7 @@
+/**
+ * The dashboard's entry point in the browser. It signs in with the key in the URL or resumes a session, subscribes to the
+ * cluster's state, and renders the page that the URL's hash names.
+ */
 import '../../theme.css'
 import './dashboard.css'
 import './panels.css'
@@ -136,14 +140,17 @@ function restart(): void {
   void start()
 }
 
-/** Spends the key in a link, or continues a session. @param ended Why the last session has ended. */
+/**
+ * Redeems the single-use key of a sign-in link, or continues a session.
+ * @param ended Why the last session has ended.
+ */
 async function start(ended?: string): Promise<void> {
   let rejection = ended
   if (ended !== undefined) render(null, document.body)
   const key = linkKey()
   if (key !== null) history.replaceState(null, '', location.pathname)
   try {
-    // An address stays in the browser's history, so it is no place for an access key.
+    // URLs stay in the browser's history, so refuse an access key in one.
     if (key !== null && /SKN-/i.test(key)) rejection = 'Do not put an access key in a URL.'
     else if (key !== null) await signIn(key)
   } catch (error) {

@@ -1,3 +1,7 @@
+/**
+ * The dashboard's page for one node: its details, alerts, metrics, tasks, volumes and events. `isOld` means that the page's data
+ * may be stale.
+ */
 import type { NodeRow } from '../protocol.js'
 import { useDashboard } from './dashboard-state.js'
 import { formatAmount, formatByteCount } from './format.js'

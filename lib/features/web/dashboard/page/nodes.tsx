@@ -1,4 +1,4 @@
-/** The nodes, as cards with their usage and a tile for each task. */
+/** The dashboard's node cards, each with its usage and a tile for each task. `isOld` means that the page's data may be stale. */
 import type { DashboardTaskRow, NodeRow } from '../protocol.js'
 import { groupBy, nodeTone, tilesOf } from '../summary.js'
 import { hrefOf } from './address.js'
@@ -78,7 +78,10 @@ export function NodeButton({ node: { id, name, availability } }: { node: NodeRow
   ) : null
 }
 
-/** The use of the whole host, or of the session's own tasks if it may see no more. What is not measured has no meter. */
+/**
+ * CPU and memory bars for the whole host, or for the session's own tasks if it may see only those. A metric without a value is
+ * omitted.
+ */
 export function Meters({ node: { id, capacity, state } }: { node: NodeRow }) {
   const { cpus, memoryBytes, hostCpus = cpus, hostMemoryBytes = memoryBytes } = useDashboard().usage.get(id) ?? {}
   const meter = (label: string, used: number | undefined, total: number, text: (used: number) => string) =>

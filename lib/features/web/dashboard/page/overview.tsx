@@ -1,4 +1,7 @@
-/** The first page: what is wrong, the main metrics, and every service and node. */
+/**
+ * The dashboard's home page: alerts, summary cards, and all services, queues, volumes and nodes. `isOld` means that the page's
+ * data may be stale.
+ */
 
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'

@@ -1,4 +1,4 @@
-/** Small pieces that several panels use. */
+/** Small components that the dashboard's pages share. A `tone` is a status colour. */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { DashboardMetrics, StatusTone } from '../protocol.js'
@@ -26,7 +26,7 @@ export function Panel(props: { title: string; tools?: ComponentChildren; childre
   )
 }
 
-/** The head of a page. It takes the focus, so that the keyboard goes on from the top. */
+/** A page's heading. It takes the focus, so that keyboard navigation starts from the top. */
 export function Title({ kind, name, children }: { kind: string; name: string; children?: ComponentChildren }) {
   const heading = useRef<HTMLHeadingElement>(null)
   useLayoutEffect(() => {
@@ -103,7 +103,7 @@ export function Changes({ changes }: { changes: readonly string[] }) {
   )
 }
 
-/** A bar of coloured parts. The same numbers always stand beside it as text. */
+/** A bar of coloured segments. It is hidden from screen readers, because the same numbers are always shown next to it as text. */
 export function Bar({ total, parts }: { total: number; parts: Partial<Record<StatusTone, number>> }) {
   return (
     <span class="bar" aria-hidden="true">

@@ -5,9 +5,9 @@ import { LastLines } from './logs/logs.js'
 import { Age, Panel, useFirst } from './parts.js'
 
 /**
- * The list of `cluster.problems()`.
- * @param about Keeps the problems of these services or this node, and hides an empty list.
- * @param here The id of the page's own service or node, to which no link leads.
+ * The dashboard's list of built-in alerts, from `cluster.problems()`.
+ * @param about Shows only the alerts about these ids, and hides an empty list.
+ * @param here The id of the current page's service, node or queue, which is not linked.
  */
 export function Problems({ about, here }: { about?: readonly string[]; here?: string }) {
   const { problems, services, nodes, queues, isOld } = useDashboard()
@@ -26,7 +26,8 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
   if (displayed.length === 0 && about !== undefined) return null
   if (displayed.length === 0) {
     const isKnown = problems !== undefined && !isOld
-    // The list waits a few seconds before it counts a missing task, and the page must not contradict its own table meanwhile.
+    // An alert for a missing task is raised only after a few seconds. Meanwhile, do not claim that all is well while a service
+    // shows as failing.
     const isWell = isKnown && !services.some(({ tone }) => tone === 'bad')
     const doubt = isKnown ? 'No persistent problems so far.' : 'The cluster’s current health is unknown.'
     return (
@@ -60,7 +61,7 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
   )
 }
 
-/** Leads to the task that crashed, and to what each affected service wrote when the problem began. */
+/** Links to the logs of the task that crashed, and to those of each affected service at the time when the problem began. */
 function LogLinks({
   about,
   crash,

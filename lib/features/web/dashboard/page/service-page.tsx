@@ -1,3 +1,4 @@
+/** The dashboard's page for one service: its state, actions, metrics, tasks, logs, versions and spec. */
 import type { RunRow, ServiceRow, VersionRow } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { ActionButton, ServiceButtons } from './confirm.js'

@@ -1,4 +1,4 @@
-/** A table of services with their live usage. */
+/** The dashboard's table of services, with their live usage. A service's `verbs` are the actions that it currently offers. */
 import type { ComponentChildren } from 'preact'
 import type { ServiceRow } from '../protocol.js'
 import { hrefOf } from './address.js'

@@ -1,3 +1,4 @@
+/** The dashboard's sign-in form, which exchanges an access key for a session. */
 import { useRef, useState } from 'preact/hooks'
 import { signIn } from './connection.js'
 
@@ -7,7 +8,7 @@ export function SignIn(props: { refusal: string | undefined; acceptsKeys: boolea
   const [isSending, setSending] = useState(false)
   const submit = (event: Event): void => {
     event.preventDefault()
-    // The server knows where the managers are, so the key's addresses stay here.
+    // Send only the key's secret part. The server already knows the managers' addresses.
     const [key] = /SKN-A1-[0-9a-z-]+/i.exec(input.current?.value.replace(/\s/g, '') ?? '') ?? []
     if (key === undefined) setRefusal('An access key begins with skein://SKN-A1-. You cannot sign in with a join string.')
     else {

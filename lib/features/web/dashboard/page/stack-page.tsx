@@ -1,3 +1,4 @@
+/** The dashboard's page for one stack: its services, tasks, volumes and releases (past deploys), with rollback buttons. */
 import type { ServiceActionName, ServiceRow } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { ActionButton } from './confirm.js'
@@ -11,7 +12,7 @@ import { Timeline } from './timeline.js'
 import { useRead } from './use-cluster.js'
 import { Volumes } from './volumes.js'
 
-/** The outcome of a release is recorded after its services have settled. */
+/** Releases are polled, because an outcome is recorded only after the services have stopped changing. */
 const releasesEveryMs = 10_000
 
 export function StackPage({ name, services }: { name: string; services: readonly ServiceRow[] }) {

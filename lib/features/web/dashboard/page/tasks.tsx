@@ -1,3 +1,4 @@
+/** The dashboard's table of tasks, with links to their logs and terminals. `isOld` means that the page's data may be stale. */
 import type { DashboardTaskRow } from '../protocol.js'
 import { compareNames, compareTones } from '../summary.js'
 import { hrefOf } from './address.js'
@@ -5,7 +6,7 @@ import { useDashboard } from './dashboard-state.js'
 import { Age, Badge, metricCells, Panel, useFirst } from './parts.js'
 import { useRead } from './use-cluster.js'
 
-/** Each reading asks the nodes. */
+/** The polling interval for per-task usage. Each request queries the nodes. */
 const usageEveryMs = 5_000
 
 /** @param of The service or node that has all of the tasks. Its page also shows their usage. */

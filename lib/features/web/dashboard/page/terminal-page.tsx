@@ -1,4 +1,4 @@
-/** A shell in a task. The library that draws it is loaded with this page. */
+/** The dashboard's page for an interactive shell in a task. The terminal library is loaded when the page opens. */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { TerminalEnd } from '../protocol.js'
 import { hrefOf } from './address.js'

@@ -1,3 +1,4 @@
+/** The dashboard's list of cluster events, newest first. */
 import { useState } from 'preact/hooks'
 import type { EventRow } from '../protocol.js'
 import { Panel, Time, useFirst } from './parts.js'

@@ -1,3 +1,7 @@
+/**
+ * The dashboard's data hooks. `useCluster` mirrors the tables that the server streams as patches, and `useRead` fetches or polls
+ * one API endpoint.
+ */
 import { useEffect, useState } from 'preact/hooks'
 import type { DashboardRows, ReadResponses, TablePatch } from '../protocol.js'
 import { fetchApi, subscribe } from './connection.js'
@@ -33,8 +37,8 @@ export function useCluster(): ClusterState {
 }
 
 /**
- * Asks now, whenever `revision` changes, and every `everyMs` while the tab is visible. A failure keeps the last response.
- * Without a path, nothing is asked.
+ * Fetches now, whenever `revision` changes, and every `everyMs` while the tab is visible. After a failure, `fault` has the error
+ * message and `answer` keeps the last response. Without a path, nothing is fetched.
  */
 export function useRead<Name extends keyof ReadResponses>(
   name: Name,

@@ -1,8 +1,9 @@
+/** The dashboard's table of volumes, with their latest snapshots and backups. */
 import type { VolumeRow } from '../protocol.js'
 import { Badge, Panel, Time, useFirst } from './parts.js'
 import { useRead } from './use-cluster.js'
 
-/** Each read asks every engine. */
+/** Polled rarely, because each request queries every node's Docker engine. */
 const volumesEveryMs = 30_000
 
 export function Volumes({ where }: { where: (volume: VolumeRow) => boolean }) {

@@ -1,3 +1,6 @@
+/**
+ * Draws the dashboard's line charts with uPlot. It is imported dynamically, so that the library loads only when a graph is shown.
+ */
 import uPlot from 'uplot'
 import styles from 'uplot/dist/uPlot.min.css'
 

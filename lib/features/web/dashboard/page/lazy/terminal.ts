@@ -1,3 +1,7 @@
+/**
+ * Connects an xterm.js terminal in the browser to a command in a task, over a WebSocket. Binary messages carry input and output,
+ * and JSON messages carry resizes and the exit status. It is imported dynamically by the dashboard's terminal page.
+ */
 import { FitAddon } from '@xterm/addon-fit'
 import { Terminal } from '@xterm/xterm'
 import styles from '@xterm/xterm/css/xterm.css'

@@ -1,4 +1,7 @@
-/** One row of a log. Whatever a task wrote becomes text nodes only. */
+/**
+ * Renders one line in the dashboard's log viewer, with search matches highlighted and JSON logs split into fields. A task's
+ * output is only ever rendered as text, never as HTML.
+ */
 import { useMemo, useState } from 'preact/hooks'
 import { isInline, type JsonLine, jsonLine, type LogField, levelText } from '../../../../../model/tasks/log-text.js'
 import { markOf, toneOfLevel } from '../../log-view.js'
@@ -85,7 +88,7 @@ function Json({ json: { level, message, fields }, text, check }: { json: JsonLin
   )
 }
 
-/** Of a long text, the part with the first match. */
+/** Shows a long text truncated around its first match, with a button to expand it. */
 function Text({ text, grep, charsMax = displayedMax.chars }: { text: string; grep: string | undefined; charsMax?: number }) {
   const [isComplete, setWhole] = useState(false)
   if (text.length <= charsMax) return <>{marked(text, grep)}</>

@@ -1,4 +1,7 @@
-/** The scrolling box. It draws only the rows near the reader, and holds the reader's row still while others come and go. */
+/**
+ * The virtualised scrolling list of the dashboard's log viewer. It renders only the rows near the one that the user is reading,
+ * and keeps that row in place while others are loaded or dropped.
+ */
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { entriesOf, indexOf } from '../../log-view.js'
@@ -6,13 +9,13 @@ import type { LogRow } from '../../protocol.js'
 import { Line, type LineLook } from './line.js'
 import type { LogReader } from './reader.js'
 
-/** Several screens. More rows make each batch of a flood slower to draw. */
+/** Enough for several screens. More rows would slow down rendering when logs arrive quickly. */
 const drawnRows = 500
 
 export function Lines(props: { reader: LogReader; check: LineLook; redraw: () => void; children?: ComponentChildren }) {
   const { reader, check, redraw, children } = props
   const box = useRef<HTMLDivElement>(null)
-  /** Where the reader's row stands in the box, and the last scroll position that is accounted for. */
+  /** The row being read, its offset in the viewport, and the last scroll position that was handled. */
   const location = useRef<{ row?: LogRow | undefined; offset: number; top: number }>({ offset: 0, top: 0 })
   const { rows, earlierMs, laterMs } = reader.logWindow
   const elements = () => [...box.current!.querySelectorAll<HTMLElement>('.line')]

@@ -1,4 +1,7 @@
-/** The log of a stack, a service or a task: as a page that fills the window, and as a panel of the service's page. */
+/**
+ * The dashboard's log viewer for a stack, a service or a task: as a full page, as a panel on a service's page, and as an excerpt
+ * in an alert.
+ */
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import { lastLinesOf } from '../../log-view.js'
 import type { LogRow, ServiceRow } from '../../protocol.js'

@@ -1,10 +1,13 @@
-/** Loads the pages of one search as the reader scrolls, and follows its end. */
+/**
+ * The state of the dashboard's log viewer. It loads the pages of one search as the user scrolls, and streams new lines at the
+ * end.
+ */
 import { type LogWindow, markOf, trimLogWindow, withNewRows } from '../../log-view.js'
 import type { LogBatch, LogRow } from '../../protocol.js'
 import { queryOf } from '../address.js'
 import { readStream, UnauthorizedError } from '../connection.js'
 
-/** A search, as a page's address holds it. Times are in ISO 8601. */
+/** A search, as stored in the page's URL. Times are in ISO 8601. */
 export interface LogSearch {
   readonly grep?: string
   readonly stream?: string
@@ -14,7 +17,7 @@ export interface LogSearch {
   readonly last?: string
   readonly since?: string
   readonly until?: string
-  /** Shows the lines around this time, and points out the one that `line` marks. */
+  /** Shows the lines around this time, and highlights the one whose hash is `line`. */
   readonly at?: string
   readonly line?: string
 }
@@ -36,7 +39,7 @@ const downloadBytesMax = 256 * 1024 * 1024
 
 const msOf = (time = ''): number | undefined => Date.parse(time) || undefined
 
-/** Names the times of an address that the search cannot use. */
+/** Returns a warning for each invalid time parameter in the URL. */
 export function timeFaults({ last, since, until, at }: LogSearch): string[] {
   const faults = Object.entries({ since, until, at })
     .filter(([, time]) => time && Number.isNaN(Date.parse(time)))
@@ -47,9 +50,9 @@ export function timeFaults({ last, since, until, at }: LogSearch): string[] {
 
 export class LogReader {
   logWindow: LogWindow
-  /** The row that stays in its place on the screen. Without one, the view keeps to the end. */
+  /** The row that is kept in place on the screen. If undefined, the view follows the end of the log. */
   reading: LogRow | undefined
-  /** The row that the address points at. */
+  /** The row that the URL links to. */
   target: LogRow | undefined
   notices: readonly string[] = []
   fault = ''
@@ -95,7 +98,7 @@ export class LogReader {
     if (edgeMs === undefined || this.loading.has(side)) return
     void this.#request(side, side === 'later' ? { since: edgeMs, forward: 1, follow: 1 } : { until: edgeMs }, (page, nextMs) => {
       const { logWindow } = this
-      // The lines beside this page were dropped while it was on its way.
+      // The adjacent lines were dropped while this page was loading.
       if (logWindow[`${side}Ms`] !== edgeMs) return this.#cancel(side)
       const rows = logWindow.rows.filter(({ atMs }) => (side === 'later' ? atMs < edgeMs : atMs > edgeMs))
       this.logWindow = { ...logWindow, rows: side === 'later' ? [...rows, ...page] : [...page, ...rows], [`${side}Ms`]: nextMs }
@@ -137,7 +140,7 @@ export class LogReader {
     void this.#request('earlier', { until: atMs }, (rows, earlierMs) => {
       this.logWindow = { rows, earlierMs, laterMs: atMs + 1 }
       this.target = rows.find((row) => row.atMs === atMs && markOf(row) === this.#search.line)
-      // Without an earlier line, a row with only the time holds the place.
+      // If there is no earlier line, anchor the view to a placeholder row with that time.
       this.reading = this.target ?? rows.at(-1) ?? { atMs, task: '', node: '', stream: 'stdout', text: '' }
       this.load('later')
     })

@@ -1,3 +1,4 @@
+/** The search bar of the dashboard's log viewer, with filters for text, task, stream and time. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { type LogSearch, logPeriods } from './reader.js'
 

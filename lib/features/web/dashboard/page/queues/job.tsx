@@ -1,3 +1,4 @@
+/** The dashboard's detail panel for one job of a queue, with its data, result, errors and actions. */
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { JobDetails, JobRow } from '../../protocol.js'
 import { queryOf } from '../address.js'
@@ -7,7 +8,7 @@ import { Badge, Bar, DetailList, Fault, Panel, Time } from '../parts.js'
 import { useRead } from '../use-cluster.js'
 import { jobStateStyles } from './states.js'
 
-/** Each read carries the job's data. */
+/** The polling interval. Each response includes the job's data. */
 const everyMs = 4_000
 
 export function JobButtons({ queue, job: { id, state } }: { queue: string; job: JobRow }) {

@@ -1,4 +1,7 @@
-/** One page of the jobs in a state. Pages are found by cursor, so each costs the same however long the queue is. */
+/**
+ * The dashboard's table of a queue's jobs in one state. It paginates by cursor, so that each page costs the same however long the
+ * queue is.
+ */
 import { useRef, useState } from 'preact/hooks'
 import type { JobState, QueueRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'

@@ -1,10 +1,11 @@
+/** Cursor-based pagination buttons for the dashboard's lists of queue jobs and schedules. */
 import { formatNumber } from '../format.js'
 
 interface PagerProps {
-  /** Those that have led to the requested page. */
+  /** The cursors of the pages visited so far, ending with that of the requested page. */
   readonly cursors: readonly string[]
   readonly setCursors: (cursors: readonly string[]) => void
-  /** The last page stays on show until the requested one arrives. */
+  /** The page being displayed, which is the previous one until the requested one arrives. */
   readonly shown: { readonly after: string | undefined; readonly next: string | undefined } | undefined
   readonly total: number
   readonly order: string

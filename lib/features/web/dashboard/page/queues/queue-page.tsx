@@ -1,3 +1,7 @@
+/**
+ * The dashboard's page for one job queue: its counts by state, jobs and schedules, and throughput graphs that are sampled in the
+ * browser.
+ */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { QueueRow, Throughput } from '../../protocol.js'
 import { hrefOf } from '../address.js'

@@ -14,7 +14,7 @@ const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined |
   Workers: ({ workers }) => workers?.toString(),
 }
 
-/** Queues in trouble come first. */
+/** The dashboard's table of job queues. Those with a warning or with dead-letter jobs come first. */
 export function Queues({ queues }: { queues: readonly QueueRow[] }) {
   const troubleOf = ({ tone, counts }: QueueRow): number => Number(tone === 'warn' || counts.dead > 0)
   const [displayed, more] = useFirst(

@@ -1,4 +1,4 @@
-/** One page of a queue's schedules. */
+/** The dashboard's paginated table of a queue's schedules, which add jobs at set times. */
 import { useState } from 'preact/hooks'
 import type { QueueRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'

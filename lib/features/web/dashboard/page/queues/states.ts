@@ -1,6 +1,9 @@
 import type { JobState, StatusTone } from '../../protocol.js'
 
-/** In the order of the page. `time` says what a job's time means in that state. */
+/**
+ * How the dashboard shows each state of a queue job, in display order. `tone` is its colour, and `time` is the label of the job's
+ * timestamp.
+ */
 export const jobStateStyles: Readonly<Record<JobState, { readonly tone: StatusTone; readonly time: string }>> = {
   waiting: { tone: 'busy', time: 'Due' },
   delayed: { tone: 'busy', time: 'Due' },
