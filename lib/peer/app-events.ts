@@ -6,7 +6,7 @@ import { nearest } from '../model/validate.js'
 import type { PeerEvents } from './types.js'
 
 const peerEvents = Object.keys({ leader: 0, role: 0, member: 0, stall: 0 } satisfies Record<keyof PeerEvents, 0>)
-/** Code that handles any emitter listens for these. */
+/** Generic `EventEmitter` events, which libraries may listen for on any emitter. They cause no warning. */
 const emitterEvents = ['newListener', 'removeListener', 'error']
 
 export class AppEvents extends EventEmitter<PeerEvents> {
@@ -26,7 +26,7 @@ export class AppEvents extends EventEmitter<PeerEvents> {
   }
 }
 
-/** Does not throw, because earlier releases accepted any name. */
+/** Warns about an event name that a peer never emits. Does not throw, because earlier releases accepted any name. */
 export function warnIfUnknown(call: 'on' | 'off', event: unknown, logger: Pick<Logger, 'warn'>): void {
   const name = String(event)
   if (typeof event === 'symbol' || peerEvents.includes(name) || emitterEvents.includes(name)) return

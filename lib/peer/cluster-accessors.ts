@@ -8,7 +8,10 @@ import type { PeerEvents } from './types.js'
 
 export interface ClusterAccessors extends Cluster, Replication {}
 
-/** The members that are the same for a peer with a thread and without. They are getters, so a logged peer prints none of them. */
+/**
+ * The base class of peers with and without a worker thread. It exposes the cluster API (`services`, `kv` and so on) through
+ * getters, so that logging a peer prints none of them.
+ */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: `forward` defines the members of the interface
 export abstract class ClusterAccessors {
   readonly #app: () => AppSide

@@ -1,4 +1,7 @@
-/** The option `drivers` as the URL of a module, which is the only way for drivers into a thread. */
+/**
+ * Loads runtime drivers when the `drivers` option is the URL of a module. That is the only way to pass drivers to a peer that
+ * runs in a worker thread.
+ */
 import { isAbsolute } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { messageOf, SkeinError } from '../base/errors.js'

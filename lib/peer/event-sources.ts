@@ -1,4 +1,7 @@
-/** Produces the events of `peer.on` that no other part emits. */
+/**
+ * Produces the `member`, `role` and `stall` events of `peer.on`, and the `leader` event on a worker. A member is a peer as the
+ * failure detector sees it. A stall is a period in which the event loop was blocked.
+ */
 
 import type { Clock } from '../base/clock.js'
 import type { NodeRole } from '../model/nodes/node.js'

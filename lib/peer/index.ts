@@ -1,5 +1,6 @@
 /**
- * peer: the composition root. Wires everything below into one running peer, and founds or joins its cluster.
+ * peer: the composition root. `createPeer` wires the lower layers into one running member of a cluster, and bootstraps or joins
+ * that cluster. `connect` creates a client that uses a cluster without becoming one of its nodes.
  *
  * May import: all lower layers. Must never know: the command line.
  * @module

@@ -21,6 +21,7 @@ const checkIntervalMs = 1_000
 const againMs = 50
 
 type Open = (source: ControlCaller, signal: AbortSignal | undefined) => AsyncIterable<unknown>
+/** Tracks a stream's position, so that it can be reopened elsewhere without repeating items. */
 type AnyCursor = StreamCursor<unknown, unknown>
 
 /** This peer as a manager. */

@@ -50,8 +50,11 @@ export interface ManagerPartDeps {
   self(): StoredIdentity
   /** Records that this manager has taken part in Raft. From then on a missing log is an error. */
   tookPart(): Promise<void>
+  /** Receives the cluster's trusted roots and removed nodes whenever the cluster record changes. */
   learn(update: TrustUpdate): void
-  /** Receives the cluster's level, at startup and on changes, so that older releases refuse the directory. */
+  /**
+   * Receives the cluster's feature level, at startup and on changes. It is recorded so that older releases refuse the directory.
+   */
   levelIs(level: number): void
   /** Called when the tables list another node. */
   hasCompany(): void
@@ -182,7 +185,10 @@ export class ManagerPart {
     return this.#isUsable
   }
 
-  /** Idempotent. @param next as for `Manager.stop` */
+  /**
+   * Idempotent.
+   * @param next Whether this manager is expected to return.
+   */
   async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
     this.#stopping.abort()
     this.#unfollow()

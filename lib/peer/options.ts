@@ -1,3 +1,4 @@
+/** The options of `createPeer`, with their validation and defaults. */
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { abortable } from '../base/async/abort.js'
@@ -272,7 +273,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     const message = issue.type === 'strict_object' ? unknownOption(option) : `${issue.message}, got ${issue.received}`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${message}`, { option, got: issue.received })
   }
-  // Validate as the store does. If a founder's first record were rejected, there would be no cluster.
+  // Validate as the store does. When bootstrapping, a rejected first node record would leave no cluster.
   if (options.name !== undefined) checkedAs('name', options.name, checkNodeName)
   checkedAs('labels', options.labels ?? {}, checkLabels)
   if (options.listen === listenNone && options.advertise !== undefined) {
@@ -337,6 +338,7 @@ function unknownOption(path: string): string {
   return `unknown option; ${near === undefined ? '' : `did you mean ${near}? `}known are ${known.join(', ')}`
 }
 
+/** Runs `check` on an option's value, and rethrows its error as ERR_SKEIN_INVALID_OPTION. */
 export function checkedAs<T>(option: string, value: unknown, check: (value: unknown, path: string) => T): T {
   try {
     return check(value, option)
@@ -368,7 +370,7 @@ function isDriver(value: unknown): boolean {
 
 /**
  * Resolves the `passphrase` option.
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if its function returns nothing, which would silently leave the keys unsealed
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if its function returns nothing, which would silently leave the keys unencrypted
  */
 export async function resolvePassphraseOption(
   passphrase: ResolvedPeerOptions['passphrase'],
@@ -382,7 +384,8 @@ export async function resolvePassphraseOption(
 }
 
 /**
- * Resolves the `join` option. Its function may return nothing only on a restart; a new peer would found a cluster by accident.
+ * Resolves the `join` option. Its function may return nothing only on a restart; a new peer would bootstrap a cluster by
+ * accident.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export async function resolveJoinOption(

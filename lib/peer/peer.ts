@@ -1,3 +1,8 @@
+/**
+ * Implements `createPeer`. A peer is a process that belongs to a cluster, as a manager or a worker. `RunningPeer` is the object
+ * that the app receives: it starts the peer's components in the order of `#listParts`, routes the app's API calls, and carries
+ * out a graceful stop, a drain or a permanent leave.
+ */
 import { hostname } from 'node:os'
 import { type Deferred, deferred } from '../base/async/deferred.js'
 import { awaitHostStop } from '../base/async/handler-group.js'
@@ -97,7 +102,10 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   })
 }
 
-/** The app, as a peer in a thread sees it. @internal */
+/**
+ * What a peer in a worker thread needs from the app, which stays in the thread that called `createPeer`.
+ * @internal
+ */
 export interface RemoteApp {
   attach(deps: ApiDeps, state: PeerState): LeaseHolders
   /** Undefined unless the app hangs. */
@@ -131,7 +139,7 @@ class RunningPeer extends ClusterAccessors implements Peer {
   readonly #quorumGone = new AbortController()
   readonly #ended: Deferred<unknown> = deferred<unknown>()
   readonly #gate: ApiGate
-  /** Makes the calls of this process, through the API gate. */
+  /** Makes this process's API calls through the gate, which authorises, validates and routes them. */
   readonly #caller: ControlCaller
   readonly #choice = new ManagerSelector(
     managersOf({
@@ -142,6 +150,7 @@ class RunningPeer extends ClusterAccessors implements Peer {
     }),
   )
   readonly #app: AppSide
+  /** The app's locks, duties and queue workers, which hold leases and are released when the peer stops. */
   readonly #holders: LeaseHolders
   /** Calls made as this node, to drain it and undo the drain. On a manager, calls through `#app` count as an operator's. */
   readonly #nodesAsSelf: Cluster['nodes']
@@ -240,7 +249,8 @@ class RunningPeer extends ClusterAccessors implements Peer {
       { name: 'address changes', start: () => watchAddress(state) },
       { name: 'certificate renewal', start: () => state.keyWork?.keepCertificate() },
       { name: 'early control file', start: () => startControlFileEarly(state) },
-      // A kept proxy needs its peer for new tunnels, also while there is no leader.
+      // Starts before the wait for a leader, because a proxy that outlived the previous peer process needs this one to open new
+      // tunnels.
       {
         name: 'ingress',
         start: () => startIngress(state, this.#caller, () => this.#keepsContainers ?? true),
@@ -381,6 +391,7 @@ class RunningPeer extends ClusterAccessors implements Peer {
     await applyRestartOptions(this.id, this.#state.options, this.nodes, this.#state.options.logger)
   }
 
+  /** Makes the node active again if it drained itself at its last stop. */
   async #undrain(): Promise<void> {
     if (this.#state.known().draining !== true) return
     const [node, nodes] = [this.id, this.#nodesAsSelf]
@@ -424,7 +435,10 @@ class RunningPeer extends ClusterAccessors implements Peer {
     return this.#stopped
   }
 
-  /** Keeps no container. With `live-restore` the engine does not stop them, so they would never get their own stop signal. */
+  /**
+   * Stops the peer because the host is shutting down, and stops its containers too. With `live-restore`, Docker would not stop
+   * them, so they would never get their own stop signal.
+   */
   async #stopWithHost(timeoutMs: number): Promise<void> {
     const { clock, options, agent } = this.#state
     const [node, caller, quorumGone] = [this.id, this.#caller, this.#quorumGone.signal]
@@ -476,7 +490,10 @@ class RunningPeer extends ClusterAccessors implements Peer {
     this.#leaving.blocker = await removeOwnNode({ node: this.id, clock, random: systemRandom, pool, managers })
   }
 
-  /** Managers without a vote may be gone for good. A worker does not know who votes. */
+  /**
+   * The voting managers, because a non-voter may be permanently gone. A worker does not know who votes, so it returns all
+   * managers.
+   */
   #voterAddresses(): readonly ManagerAddress[] {
     const voters = this.#state.usableManager?.voters()
     return this.#state.managerAddresses().filter(({ node }) => voters?.includes(node) ?? true)
@@ -506,8 +523,8 @@ class RunningPeer extends ClusterAccessors implements Peer {
   }
 
   /**
-   * The tasks of a removed node run elsewhere, and no peer would ever stop its containers. A disk that takes no writes is no
-   * reason to end what serves, and the next start takes the containers over.
+   * Decides whether containers outlive a fatal error. A removed node stops them: its tasks run elsewhere, and no peer would stop
+   * them later. After a disk write failure they keep serving, and the next start takes them over.
    */
   #settleContainersAfter(error: unknown): void {
     if (this.#stopped !== undefined) return
@@ -520,7 +537,7 @@ class RunningPeer extends ClusterAccessors implements Peer {
   async #stop(drain: boolean, timeoutMs: number, failure: unknown, cronRunsMs?: number): Promise<void> {
     const untilMs = this.#state.clock.now() + timeoutMs
     this.#stopTimes = { beganMs: this.#state.clock.now(), untilMs }
-    // The platform may kill this process before its jobs finish, so the vote goes first.
+    // The platform may kill this process before its jobs finish, so a manager resigns as a voter first.
     const resigned = failure === undefined && this.#state.manager?.resign() ? this.#state.agent?.session : undefined
     this.#holders.finishWork(timeoutMs, cronRunsMs)
     await this.#undraining?.stop()
@@ -556,7 +573,10 @@ class RunningPeer extends ClusterAccessors implements Peer {
     this.#ended.resolve(failure)
   }
 
-  /** Returns an unsubscribe function, or undefined if membership has not started. */
+  /**
+   * Aborts `#quorumGone` once too few managers remain. Returns an unsubscribe function, or undefined if membership has not
+   * started.
+   */
   #followDesertion(): (() => void) | undefined {
     const membership = this.#state.membership
     if (membership === undefined) return undefined

@@ -21,7 +21,7 @@ export interface RoleChangeDeps {
   readonly pool: Pick<LinkPool, 'renewLinks'>
   readonly logger: Logger
   self(): StoredIdentity
-  /** The identity takes effect at once and is on disk when this resolves. */
+  /** Stores a changed identity. It takes effect at once, and is on disk when this resolves. */
   keep(identity: StoredIdentity): Promise<void>
   /** The last known managers. */
   managers(): readonly ManagerAddress[]
@@ -59,13 +59,16 @@ export class RoleChange {
 
   /**
    * Adopts a new certificate and the role that it names.
-   * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE: ask again
+   * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE; the caller should retry the renewal
    */
   async renewed(keys: KeyPair, response: RenewResponse): Promise<void> {
     await this.#next(() => this.#become(keys, response))
   }
 
-  /** Idempotent. @param next as for `Manager.stop` */
+  /**
+   * Idempotent.
+   * @param next Whether this manager is expected to return.
+   */
   async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
     await this.#work
     await this.#part?.stop(next)
@@ -75,6 +78,7 @@ export class RoleChange {
     const { self, logger, fail } = this.#deps
     const { role, raftId } = self()
     if (response.role === role && response.raftId === raftId) return await this.#show(keys, response)
+    // skein's files were replaced on disk while this process ran, so a worker must restart before it can be promoted.
     if (role === 'worker' && isReplaced()) throw replacedError('this peer') // the manager's code is gone
     logger.info({ role, raftId, next: response.role, nextRaftId: response.raftId }, 'this node gets another role')
     try {

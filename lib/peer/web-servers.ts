@@ -1,4 +1,7 @@
-/** A peer's optional HTTP servers. Their code is loaded only if an option asks for them. */
+/**
+ * A peer's optional HTTP servers: the dashboard, and monitoring (/metrics, /livez, /readyz and /servingz). Their code is loaded
+ * only if an option enables them.
+ */
 import type { Clock } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import type { FullManager } from '../features/manager-list.js'
@@ -39,7 +42,7 @@ export class WebServers {
     start: () => this.#serveMonitoring(),
     stop: () => this.#monitoring?.stop(),
   }
-  /** May start early too: no link exists before `createPeer` resolves. */
+  /** May start early too, because no sign-in link can be created before `createPeer` resolves. */
   readonly dashboardPart: PeerPart = {
     name: 'dashboard',
     start: () => this.#serveDashboard(),
@@ -98,7 +101,10 @@ export class WebServers {
     })
   }
 
-  /** A node serves with its last routes while the managers are away, so only a node without routes needs a session. */
+  /**
+   * The reasons that /servingz reports. A node keeps serving its last routes while the managers are unreachable, so only a node
+   * without routes needs contact with the leader.
+   */
   async #notServingReasons(): Promise<readonly string[]> {
     const ingress = this.#deps.ingress()
     if (this.#deps.isStopping()) return ['the peer is stopping']

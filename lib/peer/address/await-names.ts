@@ -1,4 +1,7 @@
-/** Delays a founder's choice of its address until the names of its join string show which network it shares with the others. */
+/**
+ * When several managers bootstrap a cluster together, each waits for a DNS name in its join string to resolve before it chooses
+ * its advertised address. The result shows which of its networks it shares with the others.
+ */
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
@@ -8,7 +11,7 @@ import { hasSeveralNetworks } from './choose-address.js'
 
 export interface AwaitNamesDeps {
   readonly seeds: SeedResolver
-  /** Where the peer listens; '' when it only dials out. */
+  /** Where the peer listens; '' if it only makes outgoing connections. */
   readonly bound: string
   readonly advertise: string | undefined
   readonly expect: number | undefined
@@ -18,13 +21,13 @@ export interface AwaitNamesDeps {
   readonly signal: AbortSignal
 }
 
-/** The wait is bounded because a founder whose names never resolve can still be found by the others. */
+/** The wait is bounded, because the others may still reach a manager whose names never resolve. */
 const waitMs = 30_000
 const retryMs = 250
 
 /**
- * A container often starts before `tasks.NAME` lists it, and its default route may be a bridge that ends at its host. A peer
- * that joins corrects such an address later (`follow-address`), but founders with wrong addresses never elect a leader.
+ * A container often starts before `tasks.NAME` lists it, and its default route may be a bridge that ends at its host. A peer that
+ * joins corrects such an address later (`follow-address`), but bootstrapping managers with wrong addresses never elect a leader.
  */
 export async function awaitNames(deps: AwaitNamesDeps): Promise<void> {
   const { seeds, bound, advertise, expect = 1, interfaces, clock, logger, signal } = deps

@@ -1,3 +1,8 @@
+/**
+ * Pure functions that choose where a peer listens and which address it advertises, from the host's interfaces and routes. A
+ * route's source is the local address from which packets to a host would be sent. An engine bridge is a Docker bridge, which
+ * other hosts cannot reach.
+ */
 import { isIP } from 'node:net'
 import { formatHostPort, parseHostPort } from '../../base/host-port.js'
 import { addressToAdvertise, type InterfaceAddress, isAnywhere, parseAddress } from '../../overlay/transport/index.js'
@@ -42,10 +47,10 @@ export function findAddress(
 }
 
 /**
- * The address to take instead of `address`, if no route to a manager starts there and a route of its own leads to one. The
- * default route is no such evidence, because it matches any address, also that of a manager which announces a wrong one.
- * @param sources of the routes to the managers
- * @param defaults the sources of the default routes
+ * Replaces `address` if it is the source of no route to a manager, and another address has a non-default route to one. The
+ * default route does not count, because it matches any destination, even that of a manager which advertises a wrong address.
+ * @param sources The source addresses of the routes to the managers.
+ * @param defaults The source addresses of the default routes.
  */
 export function routedInstead(
   address: string,
@@ -82,9 +87,9 @@ export function hostsOf(others: readonly string[]): readonly string[] {
 }
 
 /**
- * Where a founder without `listen` listens: at the address of this host that the join string names. Undefined unless the
- * string also names another host. Founders on one host can meet on loopback, and one of them may need the named port.
- * @param named the join string's addresses, resolved
+ * Where a bootstrapping manager without `listen` listens: at the address of this host that the join string names. Undefined
+ * unless the string also names another host. Managers on one host can use loopback, and one of them may need the named port.
+ * @param named The join string's addresses, resolved.
  */
 export function namedAddress(named: readonly string[], interfaces: readonly InterfaceAddress[]): string | undefined {
   const outside = named.filter((each) => hostsOf([each]).length > 0)
@@ -137,7 +142,7 @@ export function chooseByRoute(
 /** Minimum time between address changes. Each change costs a Raft write and an update to every member. */
 const restMs = 30_000
 
-/** Debounces address changes: a new address must be seen twice in a row, and `restMs` must have passed. */
+/** Debounces address changes: a new address must be seen twice in a row, and `changeIntervalMinMs` must have passed. */
 export class AddressDebouncer {
   /** The address advertised last. */
   #advertised: string

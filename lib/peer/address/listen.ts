@@ -1,3 +1,7 @@
+/**
+ * Opens a starting peer's listening port with its link pool (its connections to other peers), and determines the address that it
+ * advertises.
+ */
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { formatHostPort, parseHostPort } from '../../base/host-port.js'
 import type { Logger } from '../../base/logger.js'
@@ -19,12 +23,14 @@ export interface ListenOptions {
   /** The `listen` option; undefined if it was not given. */
   readonly listen: string | undefined
   readonly advertise: string | undefined
-  /** This peer's address in its previous run, or in a founder's join string; undefined or '' if it has none. */
+  /**
+   * This peer's address in its previous run, or in the join string when it bootstraps a cluster. Undefined or '' if it has none.
+   */
   readonly last: string | undefined
   readonly logger: Logger
 }
 
-/** The `listen` value of a peer that only dials out. */
+/** The `listen` value of a peer that only makes outgoing connections. */
 export const listenNone = 'none'
 
 /**

@@ -1,4 +1,7 @@
-/** The part of a peer or client that runs the app's code: the public calls, and the holders of locks, duties and jobs. */
+/**
+ * The part of a peer or client that runs the app's code. It owns the public API objects and, for each namespace, the
+ * `Coordinator` that runs the app's locks, singletons, cron jobs and queue workers under leases.
+ */
 
 import { awaitHostStop, type HandlerGroup } from '../../base/async/handler-group.js'
 import type { Clock } from '../../base/clock.js'
@@ -12,7 +15,7 @@ import type { Replication } from '../../protocol/contract/apps/machines.js'
 import type { Client, Cluster } from '../../protocol/contract/cluster.js'
 import { type ApiDeps, apiOver, NamespaceApis } from './namespace-apis.js'
 
-/** What a peer tells the holders of all namespaces. See `Coordinator`. */
+/** How a peer notifies the coordinators of all namespaces about leadership, a lost manager and its own shutdown. */
 export interface LeaseHolders {
   readonly hasLeaderWork: boolean
   leadsIn(term: number | undefined): void
@@ -68,7 +71,10 @@ export class AppSide implements LeaseHolders {
     for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) each.finishWork(withinMs, runsMs)
   }
 
-  /** Lets the calls and broadcasts under way finish. It checks between turns of the event loop, when gathered jobs have left. */
+  /**
+   * Waits up to `finishMs` for pending calls and broadcasts. It first yields to the event loop, so that batched jobs have been
+   * sent.
+   */
   async finishCalls(signal: AbortSignal | undefined): Promise<void> {
     if (signal?.aborted) return
     const endMs = this.#clock.now() + finishMs
@@ -76,9 +82,12 @@ export class AppSide implements LeaseHolders {
     while (!this.#isIdle && this.#clock.now() < endMs) await pause(this.#clock, pollIntervalMs)
   }
 
-  /** The public object of a client. @param close Stops this, and then the links. */
+  /**
+   * Builds the public `Client` object.
+   * @param close Stops this `AppSide`, and then closes the connections.
+   */
   asClient(close: () => Promise<void>): Client {
-    // As a listener, `stop` receives the name of a signal or an event, which have no `timeoutMs`.
+    // `stop` may be used as a listener. It then receives a signal name or an event, neither of which has `timeoutMs`.
     const stop = (o?: { readonly timeoutMs?: number | undefined }): Promise<void> => {
       if (typeof o?.timeoutMs === 'number' && o.timeoutMs >= 0) this.finishWork(o.timeoutMs, o.timeoutMs)
       return awaitHostStop(close(), this.handlers)

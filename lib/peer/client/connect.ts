@@ -1,3 +1,4 @@
+/** Implements `connect()` in the caller's thread. It creates a client, which calls a cluster's managers without becoming a node. */
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import { invalidLoggerMessage, isLogger, safeLogger, stderrLogger } from '../../base/loggers.js'
@@ -49,7 +50,10 @@ export async function connectOver(network: ClientNetwork, url: string, o: Client
   return app.asClient(stop)
 }
 
-/** Returns the logger to use. @internal */
+/**
+ * Validates the arguments of `connect`, and returns the logger to use.
+ * @internal
+ */
 export function checkConnect(url: string, o: ClientOptions): Logger {
   rejectUnknownOptions('connect', o, ['signal', 'discover', 'logger', 'reread', 'thread', 'hangMs'], sharedOptions)
   if (typeof url !== 'string') throw invalidOption('url', `connect: expected a join string, got ${typeof url}`, undefined)
@@ -62,7 +66,10 @@ export function checkConnect(url: string, o: ClientOptions): Logger {
   return logger
 }
 
-/** @internal */
+/**
+ * Builds a client's connections, its manager selection, and the dependencies of its API.
+ * @internal
+ */
 export function clientParts(network: ClientNetwork, url: string, reread: ClientOptions['reread'], logger: Logger) {
   const { clock } = network
   const links = new ClientLinks(network, url, reread)

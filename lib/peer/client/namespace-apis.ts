@@ -1,4 +1,7 @@
-/** The public objects, one for each namespace. Each namespace has leases of its own, which end when the peer or client stops. */
+/**
+ * Builds and caches the public API objects that `cluster.namespace(name)` returns. Each has its own coordinator, which holds the
+ * namespace's leases until the peer or client stops.
+ */
 
 import type { Logger } from '../../base/logger.js'
 import { withCopiedInputs } from '../../control/client/boundary.js'
@@ -63,8 +66,8 @@ export function depsIn(namespace: string, deps: ApiDeps): ApiDeps {
 }
 
 /**
- * An object that nobody uses is left to the garbage collector, so a platform may touch any number of namespaces. Each part of an
- * object, and each of its leases and subscriptions, refers to its caller, and the caller keeps the object.
+ * Caches the API objects weakly, so that a program may use any number of namespaces. An object stays alive while any of its
+ * parts, leases or subscriptions does: each refers to the object's `caller`, which `#retainedBy` maps back to the object.
  */
 export class NamespaceApis {
   readonly #deps: ApiDeps

@@ -1,6 +1,7 @@
 /**
- * The control file normally lives in the peer's directory. With a passphrase it lives in a private tmpfs directory, and only a
- * symlink is on disk. A stolen disk then holds no key, even after a crash.
+ * The control file, `control.json`, holds the URL and key with which the CLI reaches a running peer. It normally lives in the
+ * peer's directory. With a passphrase it lives in a private tmpfs directory, and only a symlink is on disk. A stolen disk then
+ * holds no key, even after a crash.
  */
 
 import { existsSync } from 'node:fs'
@@ -19,7 +20,7 @@ export function hasMemory(): boolean {
   return isTmpfs(sharedMemory)
 }
 
-/** systemd deletes a user's files from the tmpfs at the last logout. */
+/** True if the symlink's tmpfs directory is gone. systemd deletes a user's files from the tmpfs at the last logout. */
 export async function isControlFileLost(dir: StateDir): Promise<boolean> {
   const memory = await memoryOf(dir, memoryPrefix)
   return memory !== undefined && !existsSync(memory)

@@ -39,12 +39,15 @@ export class OwnDirectory {
     return directory
   }
 
-  /** @param log A manager's Raft log. Only a manager needs synced writes, so only its test writes are synced. */
+  /**
+   * Starts watching for a stalled disk, with periodic test writes.
+   * @param log A manager's Raft log. Only a manager needs synced writes, so only its test writes are synced.
+   */
   watchDisk(clock: Clock, log: () => { readonly writingSinceMs: number | undefined } | undefined): void {
     const { dir } = this
     if (dir === undefined) return
     this.disk.follow(() => log()?.writingSinceMs)
-    // A disk that refuses a write does not hang.
+    // Errors are ignored: a write that fails has not stalled.
     this.#stopDiskWatch = this.disk.start(clock, () => touch(dir.db, { sync: log() !== undefined }).catch(() => {}))
   }
 

@@ -3,7 +3,7 @@ import type { Logger } from '../../base/logger.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import { type StateDir, type StoredIdentity, writeIdentity } from './state-dir.js'
 
-/** This peer's identity, in memory and in `identity.json`. */
+/** This peer's identity (its node id, name, role and known managers), kept in memory and saved to `identity.json`. */
 export class OwnIdentity {
   readonly #dir: () => StateDir | undefined
   readonly #checkDir: () => Promise<void>
@@ -55,7 +55,7 @@ export class OwnIdentity {
     this.#keepSoon({ ...this.now, managers: managers.map(({ node, address }) => ({ node, address })) })
   }
 
-  /** Saves the cluster's level, so that older releases refuse this directory. They would apply new commands differently. */
+  /** Saves the cluster's feature level, so that older releases refuse this directory. They would apply new commands differently. */
   levelIs(level: number): void {
     if (this.now.format < level) this.#keepSoon({ ...this.now, format: level })
   }

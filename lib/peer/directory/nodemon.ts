@@ -1,4 +1,7 @@
-/** nodemon restarts an app when a `.json` file changes, and each start of a peer writes some. */
+/**
+ * Warns if the app runs under nodemon and the peer's directory is watched. nodemon restarts an app when a `.json` file changes,
+ * and each start of a peer writes some, which causes a restart loop.
+ */
 import { readFile } from 'node:fs/promises'
 import { isAbsolute, relative, sep } from 'node:path'
 import type { Logger } from '../../base/logger.js'
@@ -12,7 +15,7 @@ interface Start {
   readonly settings: string
 }
 
-/** Silent if nodemon's settings name the directory, or limit what it watches. Pure. */
+/** Returns the warning, or undefined if nodemon is not in use or does not watch the directory's JSON files. */
 export function nodemonWarning({ dir, commands, settings }: Start): string | undefined {
   const parts = dir.split(sep)
   const command = commands.filter(isNodemon).join(' ')
@@ -30,7 +33,7 @@ export function nodemonWarning({ dir, commands, settings }: Start): string | und
   return `nodemon restarts this app whenever skein writes to ${dir}; run nodemon --ignore ${dir}/, or use a hidden directory such as .skein`
 }
 
-/** Never rejects. Without /proc, only the shell and npm tell of nodemon. */
+/** Never rejects. Without /proc, nodemon is detected only through the environment variables of the shell and npm. */
 export async function warnOfNodemon(dir: string, logger: Pick<Logger, 'warn'>): Promise<void> {
   // nodemon may start the app through a shell.
   const grandparent = /^PPid:\s*(\d+)/m.exec(await textOf(`/proc/${process.ppid}/status`))?.[1]

@@ -1,4 +1,7 @@
-/** A directory has an owner. Files that root writes there would lock that user's peer out. */
+/**
+ * Handles root working in another user's data directory. Files that root writes there would lock that user's peer out, so root
+ * may not start a peer there, and files from offline commands are given to the owner.
+ */
 import type { Stats } from 'node:fs'
 import { lchown, lstat, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -7,7 +10,7 @@ import { join } from 'node:path'
 const coarseMs = 2_000
 /** Only a running peer writes `tasks`, where containers may keep files of root. */
 const untouched = ['tasks', 'lost+found']
-/** `UID_MIN` and `UID_MAX` of login.defs(5). The accounts of services lie outside. */
+/** The ids of human users: `UID_MIN` to `UID_MAX` of login.defs(5). Service accounts are outside this range. */
 const personIds = { first: 1_000, last: 60_000 }
 
 /** Why root must not run a peer on this directory, with a hint. Undefined for other users, and for root's own directory. */
@@ -20,7 +23,10 @@ export async function rootRejectionReason(dir: string): Promise<string | undefin
   return `dir ${dir} belongs to the user with id ${uid}, who could not use the files that root writes. Start the peer by its unit (systemctl start), or as that user (sudo -u '#${uid}'); or give it to root with chown -R root ${dir}`
 }
 
-/** Runs work on a stopped peer's directory. If root runs it, what it has written goes to the owner, also after a failure. */
+/**
+ * Runs `work` on a stopped peer's directory. If root runs it, the files that it wrote are then given to the directory's owner,
+ * even after a failure.
+ */
 export async function forOwner<T>(dir: string, work: () => Promise<T>): Promise<T> {
   const [owner, sinceMs] = [await otherOwnerOf(dir), Date.now() - coarseMs]
   try {
@@ -40,7 +46,10 @@ async function otherOwnerOf(dir: string): Promise<Stats | undefined> {
   return found?.uid === 0 ? undefined : found
 }
 
-/** Follows no link, and gives away no older file: the owner could have linked one of root's into the directory. */
+/**
+ * Recursively gives root's recently changed files to the owner. It follows no symlinks, and skips older and hard-linked files,
+ * because the owner could have linked one of root's files into the directory.
+ */
 async function handOver(path: string, owner: Stats, sinceMs: number): Promise<void> {
   const found = await lstat(path).catch(() => undefined) // a running peer has removed it
   if (found === undefined) return

@@ -41,7 +41,7 @@ function readFormat(format: number | string): number {
 }
 
 const identitySchema = v.object({
-  /** The highest level (`model/level`) that the cluster had when a manager ran here. */
+  /** The highest feature level that the cluster had while a manager ran here. */
   format: v.pipe(v.union([v.number(), v.string()]), v.transform(readFormat), v.safeInteger(), v.minValue(1)),
   /** '' until the node has joined. */
   cluster: v.string(),
@@ -49,7 +49,7 @@ const identitySchema = v.object({
   name: v.string(),
   role: v.picklist(['manager', 'worker']),
   raftId: v.optional(v.pipe(v.number(), v.safeInteger())),
-  /** True until the founding peer has written the first records; a crash before that founds again. */
+  /** True until the peer that bootstraps the cluster has written the first records. After an earlier crash it bootstraps again. */
   founding: v.optional(v.boolean()),
   /** True once this manager has taken part in raft: from then on its log must be there. */
   hasLog: v.optional(v.boolean()),

@@ -1,6 +1,6 @@
 /**
- * The servers that apps announce. They travel in each member's SWIM record, so every peer sees them without a manager, and
- * they disappear with the process.
+ * Implements `peer.announce`, with which an app publishes the addresses of its own servers. They are gossiped in the metadata of
+ * the peer's SWIM membership record, so every peer sees them without a manager, and they disappear with the process.
  */
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'

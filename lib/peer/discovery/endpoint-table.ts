@@ -1,7 +1,7 @@
 /**
- * The endpoints of one network. Every node of the network holds every row, so a row for each task would cost tasks × nodes.
- * Tasks without ports differ only in their ids. Beyond the first few of a node, they therefore share rows, which a reader decodes
- * only when it asks for endpoints.
+ * The gossip table of one network's endpoints (the addresses of running tasks). Every node of the network holds every row, so one
+ * row per task would cost tasks × nodes. Tasks without ports differ only in their ids. Beyond a node's first few ("singles"),
+ * they therefore share rows ("bundles"), which a reader expands only when it asks for endpoints.
  */
 import type { Clock } from '../../base/clock.js'
 import { parseTaskId, type Task } from '../../model/tasks/task.js'
@@ -18,11 +18,11 @@ import {
   taskIdsOf,
 } from '../../protocol/contract/peers/endpoint-rows.js'
 
-/** Tasks without ports that get rows of their own. Releases before 0.5.0 see only those. */
+/** How many of a node's tasks without ports get rows of their own. Releases before 0.5.0 see only those. */
 export const singlesMax = 16
 /** Changes within this time rewrite a shared row once. It grows with the node's tasks, because every node receives each write. */
 const gather = { leastMs: 20, perTaskMs: 2, mostMs: 2_000 }
-/** Bounds what a reader makes of one node's rows. */
+/** The approximate maximum number of endpoints that a reader expands from one node's bundles. */
 const bundledMax = 200_000
 
 interface Bundle {
@@ -39,7 +39,7 @@ export class EndpointTable {
   readonly #singles: GossipTable<EndpointRow>
   readonly #bundles: GossipTable<BundleRow>
   readonly #clock: Clock
-  /** This node's tasks without ports, by where their endpoints stand. */
+  /** This node's tasks without ports: those with a row of their own, and those in a bundle. */
   readonly #ownSingles = new Set<string>()
   readonly #ownBundles = new Map<string, Bundle>()
   /** The newest bundle of each kind. */

@@ -1,4 +1,8 @@
-/** `peer.endpoints`: feeds gossip rows and announcements to `runtime/discovery/endpoints`, and tells watchers what has changed. */
+/**
+ * Implements `peer.endpoints`, which lists and watches endpoints (the addresses of running tasks) without asking a manager. It
+ * combines the rows that nodes gossip about their tasks with the endpoints that apps announce. The catalog is the leader's list
+ * of routes and reachable tasks.
+ */
 
 import type { Agent } from 'node:http'
 import { assert } from '../../base/assert.js'
@@ -24,7 +28,9 @@ import type { EndpointRowRef, NetworkGossip } from './network-gossip.js'
 const changedMax = 1_024
 
 interface Filter extends EndpointFilter {
-  /** The app belongs to `default`, and sees no endpoint of another namespace. */
+  /**
+   * Includes every namespace. Without it, only the endpoints of `default` are listed, because the app belongs to that namespace.
+   */
   readonly seesAll?: true
   /** Endpoints without ports may be left out. */
   readonly withPorts?: true
@@ -36,6 +42,7 @@ type Clients = Omit<Endpoints, 'list' | 'watch'>
 export class PeerEndpoints implements Endpoints {
   /** The source of `Endpoint.published`. */
   catalog: Catalog | undefined
+  /** Implements the methods that pick or connect to an endpoint. Set when the ingress starts. */
   clients: Clients | undefined
   readonly announcements = new Announcements()
   readonly #networks: Networks
@@ -114,7 +121,7 @@ export class PeerEndpoints implements Endpoints {
       changed = 'all'
       wake()
     })
-    // Only the catalog says when a canary without a share is withheld, and when it is promoted.
+    // A canary that has no share of the traffic is withheld until it is promoted. Only the catalog reports those changes.
     const uncatalog = this.catalog?.observe(({ tasks }) => {
       const isOutdated = ({ node, id, isWithheld = false }: CatalogTask): boolean => {
         const was = reported.get(endpointKey(node, id))

@@ -17,7 +17,7 @@ export class NetworkAttachments {
   readonly #byTask = new Map<number, Networks>()
   /** Network → node → number of tasks. */
   readonly #counts = new Map<string, Map<string, number>>()
-  /** Network and node → when the node left, oldest first. Entries expire after `lately.forMs`. */
+  /** Network and node → when the node left, oldest first. Entries expire after `RecentWindow.forMs`. */
   readonly #partings = new Map<string, number>()
   readonly #lately: RecentWindow
 

@@ -1,7 +1,10 @@
 /**
- * Gossips endpoint rows, with one scope for each network. Managers hold and relay all scopes; a worker reads the scopes of its
- * own tasks. The replicated tables decide which nodes belong to a network. Managers exchange rows only with those nodes, and
- * retract rows that a departed node left behind.
+ * Spreads the addresses of tasks between nodes by gossip. A row describes one task's endpoint, and only its owner, the task's
+ * node, writes it. Each network has its own scope, which is a set of rows that are replicated together.
+ *
+ * Managers store and relay all scopes ('holder'). A worker receives the scopes of its own tasks ('reader'), and stays briefly
+ * after its last task to send its deletions ('author'). The replicated tables decide which nodes belong to a network. Managers
+ * exchange rows only with those nodes, and retract rows that a departed node left behind.
  */
 
 import type { Clock } from '../../base/clock.js'
@@ -41,7 +44,7 @@ interface Joined {
   cancelLeave: (() => void) | undefined
 }
 
-/** What a manager knows from raft. */
+/** A manager's replicated state, which decides which nodes belong to each network. */
 interface Authority {
   readonly store: Pick<Store, 'view' | 'onChange'>
   readonly attachments: NetworkAttachments
@@ -60,7 +63,10 @@ const epochsPerStart = 2 ** 16
 
 type Members = Pick<PeerMembership, 'member' | 'presentStart' | 'observe' | 'members'>
 
-/** The first gossip epoch of a given start. A row's epoch thus shows which start wrote it. */
+/**
+ * The first gossip epoch of `start`, the number that identifies one start of a peer's process. A row's epoch thus shows whether
+ * it was written before a restart.
+ */
 export function firstEpochOf(start: number): number {
   return start * epochsPerStart
 }

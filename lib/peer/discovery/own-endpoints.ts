@@ -1,4 +1,7 @@
-/** Derives from the local tasks which networks this node belongs to and which endpoint rows it publishes. */
+/**
+ * Derives from the local tasks which networks this node belongs to and which endpoint rows it publishes. An endpoint row is the
+ * gossiped record from which other nodes learn a task's address.
+ */
 
 import { isUnready } from '../../model/spec/health.js'
 import { isTerminal } from '../../model/tasks/task.js'
@@ -26,7 +29,7 @@ export class OwnEndpoints implements TaskStateListener {
   readonly #live = new Map<string, readonly NetworkRef[]>()
   /** The row last published for each live task. */
   readonly #rows = new Map<string, EndpointRow>()
-  /** Tasks that have ended and are not forgotten. */
+  /** Tasks that have ended. They stay here until `gone` is called. */
   readonly #over = new Set<string>()
   readonly #tasksOn = new Map<string, number>()
 
@@ -35,13 +38,14 @@ export class OwnEndpoints implements TaskStateListener {
     this.#sink = sink
   }
 
+  /** Handles a state report of a local task. */
   saw(task: AssignedTask, report: TaskReport): void {
     const { networks } = task.spec
     if (isTerminal(report.state)) {
       if (this.#over.has(task.id)) return
       this.#over.add(task.id)
       if (this.#live.has(task.id)) this.#end(task.id)
-      // This process never saw the task alive, but a previous run may have published it.
+      // This process never saw the task alive, but the peer may have published it before a restart.
       else for (const network of networks) if (!this.#tasksOn.has(network.id)) this.#sink.detach(network)
       return
     }

@@ -1,4 +1,7 @@
-/** Tracks what blocks a founding: unreachable peers, and peers with a different `expect`. Pure. */
+/**
+ * Tracks what prevents several peers from bootstrapping (founding) a cluster together, for log lines and errors: unreachable
+ * peers, and peers with a different `expect`, the option that gives the number of initial managers. Does no I/O.
+ */
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { PaxosParticipant } from './paxos.js'
 

@@ -1,4 +1,8 @@
-/** Runs a founding by several peers: discovers the participants and carries out the effects of the Paxos core. */
+/**
+ * Bootstraps (founds) a cluster together with other peers that have the same token and `expect` option. These founders discover
+ * each other through `join.meet` calls, and agree on the cluster's initial state by Paxos. `FoundingCore` makes the Paxos
+ * decisions; `Bootstrap` sends its messages and saves its state.
+ */
 
 import { randomBytes } from 'node:crypto'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
@@ -43,7 +47,7 @@ import {
 import { FoundingCore, type PaxosDecision, type PaxosEffects, type PaxosParticipant, type PaxosRequest } from './paxos.js'
 import { type JoinProbeResult, JoinProbes, unreachableMs } from './probes.js'
 
-/** A join token that includes the seed of the founding root. */
+/** A join token that includes the seed from which every founder derives the same root certificate authority. */
 export type FoundingToken = JoinToken & { readonly seed: Uint8Array }
 
 export interface BootstrapDeps {
@@ -51,13 +55,15 @@ export interface BootstrapDeps {
   /** The number of founders. */
   readonly expect: number
   readonly self: FounderInfo
+  /** Resolves the addresses in the join string. */
   readonly seeds: SeedResolver
-  /** Paxos state saved by a previous run. */
+  /** Paxos state saved before this process restarted. */
   readonly memory: Uint8Array | undefined
   /** Durable when it resolves. */
   save(memory: Uint8Array): Promise<void>
   /** Default: WebSocket. */
   readonly transport?: Transport | undefined
+  /** Tests with a plain TCP connection whether an address accepts connections. */
   readonly triage: TcpTriage
   readonly clock: Clock
   /** Must not be guessable. */
@@ -118,12 +124,12 @@ export class Bootstrap {
     return this.#blockers.describe(present) + probing
   }
 
-  /** See `FoundingBlockers.wrongAddresses`. */
+  /** Describes the participants that cannot be reached at the address that they advertise; undefined if there are none. */
   get wrongAddresses(): string | undefined {
     return this.#blockers.wrongAddresses(this.#core.present(this.#deps.clock.now()))
   }
 
-  /** See `JoinProbes.skipped`. */
+  /** The addresses that gave no usable response, each with the reason. */
   get skipped(): readonly string[] {
     return this.#probes.skipped
   }

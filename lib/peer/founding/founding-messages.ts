@@ -1,4 +1,7 @@
-/** The messages and persistent state of processes that found a cluster together. */
+/**
+ * Defines, validates and encodes the data of processes that bootstrap (found) a cluster together: the `join.meet` messages that
+ * carry their Paxos rounds, the initial cluster state that they agree on, and the Paxos state that each saves to disk.
+ */
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
 import { decode, encode } from '../../base/wire/index.js'

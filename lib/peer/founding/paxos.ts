@@ -9,7 +9,7 @@
  */
 import type { Random } from '../../base/random.js'
 
-/** A participant in the founding. */
+/** A process that takes part in bootstrapping (founding) the cluster. */
 export interface PaxosParticipant {
   readonly id: string
   readonly name: string
@@ -45,9 +45,10 @@ export type PaxosResponse<V> =
   /** The cluster already exists; the receiver should join it. */
   | { readonly type: 'founded' }
 
-/** How the meeting ended for this process. */
+/** How the bootstrap ended for this process: a value was chosen, or the cluster already exists. */
 export type PaxosDecision<V> = { readonly type: 'decided'; readonly value: V } | { readonly type: 'founded' }
 
+/** What the runner, the caller that owns the network and the disk, must do next. */
 export interface PaxosEffects<V> {
   /** This and every earlier state must be durable before the other effects are carried out. */
   readonly memory?: AcceptorState<V>
@@ -57,6 +58,7 @@ export interface PaxosEffects<V> {
   readonly outcome?: PaxosDecision<V>
 }
 
+/** This process's current attempt, as the proposer, to have a value chosen. */
 interface Campaign<V> {
   readonly ballot: Ballot
   readonly invited: readonly PaxosParticipant[]
@@ -86,7 +88,7 @@ export class FoundingCore<V> {
   #notBeforeMs = 0
   #timeoutMs = campaignMs
 
-  /** @param memory the state saved by a previous run */
+  /** @param memory the acceptor state saved before this process restarted */
   constructor(self: PaxosParticipant, expect: number, random: Random, memory: AcceptorState<V> | undefined) {
     this.self = self
     this.#expect = expect
@@ -112,7 +114,8 @@ export class FoundingCore<V> {
 
   /**
    * Call periodically. The runner sends the `hello` messages itself.
-   * @param mayBootstrap See `JoinProbes`. While it is false, this process neither proposes nor promises.
+   * @param mayBootstrap False while a join address may still turn out to belong to an existing cluster. Meanwhile this process
+   * neither proposes nor promises.
    */
   tick(nowMs: number, mayBootstrap = true): PaxosEffects<V> {
     if (this.outcome !== undefined) return { outcome: this.outcome }
@@ -185,7 +188,7 @@ export class FoundingCore<V> {
     }
   }
 
-  /** The value asked for by `make`. */
+  /** Proposes the value that the runner built for a `make` effect. */
   made(ballot: Ballot, value: V): PaxosEffects<V> {
     const campaign = this.#campaign
     if (campaign === undefined || !isSame(campaign.ballot, ballot) || campaign.phase !== 'making') return {}

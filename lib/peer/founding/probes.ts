@@ -1,9 +1,13 @@
-/** Decides when no address of the join string can still turn out to be an existing cluster. Pure: time is a parameter. */
+/**
+ * Delays bootstrapping a new cluster while an address of the join string may still turn out to belong to an existing one. The
+ * caller probes the addresses and reports the results. Pure: time is a parameter.
+ */
 
-/** By the result of a probe, how long the address delays a bootstrap. */
+/** How long an address delays a bootstrap, for each result of its probe. */
 const waitMaxMs = {
   /** Another process that waits to bootstrap. */
   founder: 0,
+  /** The connection was refused. */
   closed: 0,
   /** A peer that does not know the join token. */
   foreign: 0,
@@ -11,6 +15,7 @@ const waitMaxMs = {
   /** It accepts connections, as a member with a blocked event loop does. */
   unresponsive: 60_000,
   untried: 60_000,
+  /** A member of an existing cluster. */
   member: Number.POSITIVE_INFINITY,
 }
 
@@ -32,6 +37,7 @@ export class JoinProbes {
     return [...(this.#addresses?.keys() ?? [])]
   }
 
+  /** Records the result of a probe. */
   saw(address: string, result: JoinProbeResult, nowMs: number): void {
     const was = this.#addresses?.get(address)
     if (was === undefined || was.result === 'member') return

@@ -1,4 +1,7 @@
-/** Estimates other nodes' wall clock offsets from the timestamps in their load rows. Pure. */
+/**
+ * Estimates other nodes' wall clock offsets from the timestamps in their load rows, the load reports that each node gossips. A
+ * row's `count` is its sequence number. Does no I/O.
+ */
 import type { LoadRow } from '../../protocol/contract/peers/worker-rows.js'
 
 interface Estimate {

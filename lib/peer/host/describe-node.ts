@@ -8,7 +8,11 @@ import { declarationsOf } from '../../runtime/drivers/declaration.js'
 import type { DriverDescription, RuntimeDriver } from '../../runtime/drivers/driver.js'
 import { thisHost } from './system-info.js'
 
-/** Describes this process and its host for the node record. @param probeErrors By driver. */
+/**
+ * Describes this process and its host for the node record.
+ * @param generic The ids of the node's generic resources, by kind.
+ * @param probeErrors The errors from probing the drivers, by driver name.
+ */
 export async function describeNode(
   drivers: readonly RuntimeDriver[],
   generic: GenericIds | undefined,
@@ -47,7 +51,7 @@ function checkCapacity(capacity: DriverDescription): DriverDescription {
   throw new TypeError('describe: expected { cpus, memoryBytes } with a whole number of bytes')
 }
 
-/** Managers refuse a whole registration for one text that is too long. */
+/** Truncates the status texts, because managers reject a node's whole registration if one is too long. */
 function bounded({ runtime, trouble, warning, namesObstacle, allowsPrivileged, setAside }: DriverStatus): DriverStatus {
   const line = (text: string): string => messageOf(text).replaceAll('\0', ' ').slice(0, 255)
   return {

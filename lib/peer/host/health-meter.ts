@@ -18,7 +18,7 @@ export interface HealthMeterDeps {
   certificate(): { readonly notAfterMs: number } | undefined
 }
 
-/** Weight of the writes since the last sample. */
+/** Weight that the moving averages give to the writes since the last sample. */
 const newest = 0.3
 /** A disk query wakes two threads, and its result is usually published only once a minute. */
 const diskEverySamples = 5
@@ -30,7 +30,10 @@ export class HealthMeter {
   #samples = 0
   #wasStalled = false
   #syncs: Summary | undefined
-  /** Only writes change these averages. `diskMs` excludes lag, so that the disk does not look slow after an overload. */
+  /**
+   * Moving averages of the log's sync time, which only writes change. `diskMs` excludes event loop lag, so that the disk does not
+   * look slow after an overload.
+   */
   #sync: { readonly totalMs: number; readonly diskMs: number } | undefined
 
   constructor(deps: HealthMeterDeps) {
@@ -58,7 +61,10 @@ export class HealthMeter {
     }
   }
 
-  /** One query at a time, so that a hung network disk blocks only one thread. Its last result is no longer reported. */
+  /**
+   * Runs one query at a time, so that a hung network disk blocks only one thread. If the previous query is still running, the
+   * free space becomes unknown.
+   */
   #checkDisk(): void {
     if (this.#isChecking) {
       this.#diskFreeBytes = undefined

@@ -4,8 +4,9 @@ import type { Clock } from '../../base/clock.js'
 import { realTimers } from '../../base/timers.js'
 
 export interface EventLoopLag {
-  /** The worse of the last two samples, which enclose the work that was timed since. */
+  /** The larger of the last two samples. Work that was timed during the last interval ran between them. */
   readonly latestMs: number
+  /** The mean of the recent samples, excluding the worst. */
   readonly sustainedMs: number
 }
 
@@ -33,7 +34,10 @@ export class LagMeter {
     }
   }
 
-  /** A timer is punctual on a blocked thread if its period is a multiple of the blocks. The length of one turn shows them. */
+  /**
+   * Times one iteration of the event loop. Timer lateness alone misses repeated blocking if the timer's period is a multiple of
+   * the time blocked.
+   */
   #timeTick(): void {
     realTimers.setImmediate(() => {
       const startMs = this.#clock.now()

@@ -1,4 +1,7 @@
-/** Tracks the age of each node's last load report by the local clock. Task updates do not make a report fresh. Pure. */
+/**
+ * Tracks the age of each node's last load report by the local clock. A report arrives as a gossip row, whose `count` is its
+ * sequence number. Task updates do not make a report fresh. Does no I/O.
+ */
 import type { LoadRow } from '../../protocol/contract/peers/worker-rows.js'
 
 interface Rise {

@@ -1,4 +1,7 @@
-/** What `doctor` checks about the platform under a peer: its Node.js, and the MTU of its container networks. */
+/**
+ * Reads the facts about a peer's host that `skein doctor` checks: the Node.js version, and the MTUs of the host's uplink and of
+ * Docker's bridges.
+ */
 import { readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import type { Clock } from '../../base/clock.js'
@@ -6,7 +9,7 @@ import { loadPeriodMs, type OwnHealth } from '../../protocol/contract/peers/work
 
 type Platform = Pick<OwnHealth, 'nodeVersion' | 'mtu'>
 
-/** Returns a reader that checks again at most once in a report period. */
+/** Returns a reader that caches its result for one load report interval. */
 export function platformReader(clock: Pick<Clock, 'now'>): () => Platform {
   let last: { readonly atMs: number; readonly platform: Platform } | undefined
   return () => {

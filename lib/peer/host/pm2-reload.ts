@@ -14,7 +14,10 @@ const retryMs = 250
 const timeoutsMs = { listen_timeout: 3_000, kill_timeout: 1_600 }
 const marginMs = 10_000
 
-/** Outside pm2's cluster mode, it calls `start` once. */
+/**
+ * Retries `start` while the directory or port is in use, for pm2's timeouts plus a margin. Outside pm2's cluster mode, calls it
+ * once.
+ */
 export async function afterPredecessor<T>(options: PeerOptions | undefined, start: () => Promise<T>): Promise<T> {
   const { env } = process
   if (env.pm_id === undefined || env.exec_mode !== 'cluster_mode') return await start()

@@ -1,4 +1,4 @@
-/** The real host: its processors, memory, disks and addresses. */
+/** Reads this host's CPUs, memory, disk space and network addresses from the operating system. */
 import { createSocket } from 'node:dgram'
 import { statfs } from 'node:fs/promises'
 import { isIPv6 } from 'node:net'
@@ -6,7 +6,7 @@ import { cpus, hostname, networkInterfaces } from 'node:os'
 import type { InterfaceAddress } from '../../overlay/transport/index.js'
 import { freeMemoryGauge, hostShare } from '../../runtime/drivers/host-share.js'
 
-/** Any port would do. */
+/** The port that `hostSourceTo` connects to. Any port would do, because nothing is sent. */
 const discardPort = 9
 
 export interface SystemInfo {

@@ -18,7 +18,7 @@ export interface OwnRecordDeps {
   known(): void
 }
 
-/** Longer than a normal start, which therefore never asks. */
+/** Longer than a normal start, so that a normal start sends no query. */
 const pollEveryMs = 5_000
 
 /**
@@ -46,7 +46,10 @@ export async function ownRecordGone(deps: OwnRecordDeps): Promise<SkeinError | u
   }
 }
 
-/** Only a leader answers a forwarded read, after a quorum has confirmed it. So "not found" is never stale. */
+/**
+ * Reads this node's record through `manager`, and returns the error, or undefined on success. Only a leader confirmed by a quorum
+ * serves a forwarded read, so "not found" is never stale.
+ */
 async function responseOf({ node, random, signal, forward }: OwnRecordDeps, manager: string): Promise<unknown> {
   try {
     await forward(manager, 'nodes.get', { ref: node }, { requestId: makeId(random), deadlineMs: pollEveryMs, signal })

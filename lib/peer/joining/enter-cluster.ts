@@ -1,4 +1,8 @@
-/** Brings a new node into its cluster: the node founds the cluster with others, or a manager admits it. */
+/**
+ * Brings a new node into its cluster. With the `expect` option and a bootstrap token, it first tries to bootstrap (found) the
+ * cluster together with the other initial managers, the founders. Otherwise, or if the cluster already exists, it asks a manager
+ * to admit it.
+ */
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
@@ -29,6 +33,7 @@ export interface ClusterJoinDeps {
   readonly pool: LinkPool
   readonly transport: Transport | undefined
   readonly lookup: HostLookup
+  /** Tests with a plain TCP connection whether an address accepts connections. */
   readonly triage: TcpTriage
   readonly startupWatch: StartupWatch
   readonly clock: Clock
@@ -37,11 +42,11 @@ export interface ClusterJoinDeps {
   readonly signal: AbortSignal
 }
 
-/** Joins or founds a cluster, and answers other founders during and after the founding. */
+/** Joins or bootstraps a cluster, and responds to other founders during and after the bootstrap. */
 export class ClusterJoin {
   #meeting: Bootstrap | undefined
 
-  /** Answers `join.meet`. */
+  /** Handles `join.meet`, the call by which founders discover each other and agree on the cluster's initial state. */
   async handleRequest(question: unknown, own: OwnKeys): Promise<MeetResponse> {
     return this.#meeting === undefined ? handleLateMeet(question, beginningOf(own)) : await this.#meeting.handleRequest(question)
   }
@@ -61,11 +66,11 @@ export class ClusterJoin {
     await own.began(mine.certificate, trustOf(cluster, access), dataKey, access)
     const { joining: _, ...rest } = identity
     const managers = members.map(({ id, address }) => ({ node: id, address }))
-    // Adopt the name too: the initial state may have been chosen with the name from a previous run.
+    // Adopt the name too: the initial state may contain the name that this peer had before a restart.
     return { ...rest, name: mine.name, cluster, role: 'manager', raftId: mine.raftId, founding: true, managers }
   }
 
-  /** Undefined when nothing is to be founded. */
+  /** Takes part in the bootstrap. Resolves with undefined if the options only allow joining. */
   async #meet(deps: ClusterJoinDeps): Promise<BootstrapEnd | undefined> {
     const { invitation, expect, identity, own, clock, random, logger, signal, startupWatch, availability, labels, isEphemeral } =
       deps
@@ -111,7 +116,10 @@ export class ClusterJoin {
   }
 }
 
-/** Empty instances cannot tell a first deploy from a cluster that is unreachable or gone, so the operator has to. */
+/**
+ * A peer without stored state cannot distinguish a first deploy from a cluster that is unreachable or gone, so it warns the
+ * operator.
+ */
 function warnOfBootstrap(logger: Logger, skipped: readonly string[]): void {
   const where = skipped.length === 0 ? '' : ` (skipped: ${skipped.join(', ')})`
   logger.warn(

@@ -1,4 +1,8 @@
-/** Keeps comparing a running peer with its join string, because a start cannot see a cluster that is unreachable just then. */
+/**
+ * Background checks of a running peer against its join string. They report a join string that belongs to another cluster, and a
+ * second cluster or a clone (another process with this manager's identity) at the join addresses. A check at startup alone would
+ * miss whatever was unreachable at that moment.
+ */
 
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
@@ -65,13 +69,19 @@ export async function watchForDuplicates(deps: JoinWatchDeps, onProbed: () => vo
   }
 }
 
-/** Only a live link proves that an address is a member's. A stranger may have taken the address of a stopped node. */
+/**
+ * The join addresses that are not known to belong to this cluster. Only a live link counts, because another process may have
+ * taken the address of a stopped node.
+ */
 async function strangers({ seeds, pool, self }: JoinWatchDeps, store: Manager['store']): Promise<readonly string[]> {
   const members = new Set([self().address, ...pool.links.map(({ identity }) => store.view().node(identity.node)?.address)])
   return (await seeds.list()).filter((address) => !members.has(address))
 }
 
-/** A second cluster is certified by the token's root, but not by ours. Clusters from one token have the same id. */
+/**
+ * Checks one address for a clone or a second cluster. A second cluster's certificate is valid under the token's root CA, but not
+ * under ours. Comparing ids is not enough: clusters bootstrapped from one token have the same id.
+ */
 async function probe(deps: JoinWatchDeps, address: string): Promise<DuplicatePeer | undefined> {
   const { node, cluster } = deps.self()
   try {

@@ -1,3 +1,7 @@
+/**
+ * Decides from the data directory and the options whether a starting peer restarts as an existing node, joins a cluster, or
+ * bootstraps (founds) a new one alone. A root is a root CA certificate of a cluster; a join token pins one by its digest.
+ */
 import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
@@ -45,7 +49,7 @@ export interface StartupPlanDeps {
 }
 
 /**
- * Restarts from the stored identity if there is one, else joins with the token, else founds a cluster.
+ * Restarts from the stored identity if there is one, else joins with the token, else bootstraps a cluster.
  * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_CORRUPT
  */
 export async function planPeer(deps: StartupPlanDeps): Promise<StartupPlan> {
@@ -64,7 +68,10 @@ export async function planPeer(deps: StartupPlanDeps): Promise<StartupPlan> {
   }
 }
 
-/** Established keys without an identity mean a lost file. Founding again would overwrite the key to the peer's log. */
+/**
+ * If the directory has a cluster member's keys but no identity, a file was lost. Bootstrapping again would overwrite the key to
+ * the peer's log.
+ */
 function rejectLostIdentity({ dir, keys }: StartupPlanDeps): void {
   if (keys?.certificate === undefined || keys.founding !== undefined) return
   const message = `dir ${dir}: it holds the keys of a peer, but its identity (identity.json) is missing; restore it from a backup, or give this peer an empty directory`
@@ -113,7 +120,10 @@ function rejectOthersKeys(dir: string | undefined, { node }: StoredIdentity, { c
   throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: 'keys.json' })
 }
 
-/** Everything the first leader needs to write the first records; kept on disk until they are written. */
+/**
+ * Creates everything that the first leader needs to write a new cluster's first records. It is kept on disk until they are
+ * written.
+ */
 async function found(
   { nowMs, random }: StartupPlanDeps,
   fresh: Omit<StoredIdentity, 'cluster' | 'role' | 'epoch'>,

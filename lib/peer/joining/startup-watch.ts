@@ -37,7 +37,7 @@ export class StartupWatch {
   readonly #deps: StartupWatchDeps
   readonly #over = deferred<unknown>()
   #failure: { readonly error: unknown } | undefined
-  /** Nodes that do not know the root of this peer's certificate. */
+  /** Nodes that do not know the root CA of this peer's certificate. */
   readonly #estranged = new Set<string>()
   #isDoubled = false
   /** The number of `waitFor` calls in progress. */
@@ -61,7 +61,7 @@ export class StartupWatch {
     this.#over.resolve(this.#failure.error)
   }
 
-  /** Watches this peer's dials for refusals. */
+  /** Watches this peer's failed connection attempts ('missed' events) for rejections. */
   watch(pool: LinkPool): void {
     const { node } = this.#deps
     pool.observe((event) => {
@@ -150,7 +150,7 @@ export class StartupWatch {
     const logProgress = (): void => {
       const waitedSeconds = Math.round((clock.now() - beganMs) / 1_000)
       const why = progress?.() ?? this.#lastError
-      // At the first `waitedSeconds`, `skein up` tells systemd that the peer has started.
+      // When `skein up` first sees a log line with `waitedSeconds`, it tells systemd that the peer has started.
       logger.warn(
         { waitedSeconds, ...(why !== undefined && { why }) },
         `still waiting until ${what}${why === undefined ? '' : `; ${why}`}`,

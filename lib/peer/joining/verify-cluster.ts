@@ -1,3 +1,7 @@
+/**
+ * Startup checks that reject a data directory which belongs to a different cluster than the join string. A join token identifies
+ * its cluster by a root CA certificate (its root).
+ */
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
@@ -26,7 +30,7 @@ const dialMs = 2_000
 
 /**
  * Checks a restarting peer's join string whose root is unknown: either the root was rotated, or the string is for another
- * cluster. Dials the string's addresses, and believes only peers certified by the string's root.
+ * cluster. Connects to the string's addresses, and trusts only peers certified by the string's root.
  * @throws {SkeinError} ERR_SKEIN_OTHER_CLUSTER if such a peer belongs to another cluster
  */
 export async function checkSameCluster({

@@ -22,7 +22,9 @@ export interface CertificateRenewerDeps {
   bridge(): boolean
   /** True if the certificate has expired, and only the present key can get another. */
   isLockedOut?(): boolean
-  /** This peer may be a copy. By changing the key, it would keep its original from ever renewing. */
+  /**
+   * This peer may run from a copy of another peer's directory. If it changed the key, the original peer could never renew again.
+   */
   readonly mayBeCopy?: boolean
   /** Asks the leader for a certificate for these keys. */
   renew(keys: KeyPair): Promise<RenewResponse>
@@ -39,6 +41,7 @@ const lockedOutRetryMs = 10_000
 /** Renews this peer's certificate before it expires, and promptly after a root rotation. Existing links stay up. */
 export class CertificateRenewer {
   readonly #deps: CertificateRenewerDeps
+  /** A random number, drawn once for each certificate, that varies the time of its renewal. */
   #chance: number
   /** Counts requests for an immediate renewal. `#fulfilled` is the count when the last successful renewal began. */
   #reasons = 0

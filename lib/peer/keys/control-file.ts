@@ -9,7 +9,7 @@ export interface ControlFileDeps {
   readonly dir: StateDir
   readonly clock: Clock
   readonly logger: Logger
-  /** True if a passphrase seals the directory's keys. The control file's key must then stay off the disk. */
+  /** True if the directory's keys are encrypted with a passphrase. The control file's key must then stay off the disk. */
   readonly isSealed: boolean
   /** Issues the certificate that readers of the file will use. */
   issue(): Promise<KeyString>
@@ -22,7 +22,10 @@ const checkIntervalMs = 4_000
 /** Delay before replacing a certificate that is not yet valid by the local clock. An immediate retry would get the same. */
 const clocksMs = 60_000
 
-/** The file by which commands on this host reach the running peer, with a certificate of their own that is kept fresh. */
+/**
+ * Maintains the control file, through which CLI commands on this host reach the running peer. It contains the addresses to
+ * connect to, a key, and a client certificate that is renewed before it expires.
+ */
 export class ControlFile {
   readonly #deps: ControlFileDeps
   #cancel: (() => void) | undefined

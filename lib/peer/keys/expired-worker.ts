@@ -1,4 +1,7 @@
-/** Renews a certificate that has expired, or whose key is superseded. The node shows a join token and its own key. */
+/**
+ * Renews a node's certificate when it has expired, or when the cluster has since recorded a newer key for the node. The node
+ * authenticates with a join token and its own key instead.
+ */
 
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
@@ -20,7 +23,7 @@ export interface ExpiredWorker {
   readonly clock: Clock
   readonly random: Random
   readonly signal: AbortSignal
-  /** Called when a superseded key was accepted. A snapshot has that key too, so it must not stay in use. */
+  /** Called when a superseded key was accepted. A snapshot of the node's disk has that key too, so it must not stay in use. */
   replaceKey(): void
 }
 

@@ -57,7 +57,10 @@ const goodbyeMs = 1_000
 /** Interval between checks of clients' certificates, which are valid for twelve hours. */
 const verifyClientsMs = 60_000
 
-/** A running peer's key maintenance: certificate renewal, updates of roots and removed nodes, and the control file. */
+/**
+ * Keeps a running peer's credentials up to date. It renews the certificate, applies trust updates (the cluster's root CAs and its
+ * removed, demoted and promoted nodes), and maintains the control file, through which CLI commands on this host connect.
+ */
 export class KeyMaintenance {
   readonly #deps: KeyWorkDeps
   readonly #certificates: CertificateRenewer
@@ -67,7 +70,7 @@ export class KeyMaintenance {
   #cancelPeriodicCheck: (() => void) | undefined
   #cancelClientCheck: (() => void) | undefined
   #isStopped = false
-  /** A manager has refused this node's key, so the next attempt to renew shows the join token. */
+  /** A manager has rejected this node's key, so the next renewal authenticates with the join token. */
   #isKeyRejected = false
 
   constructor(deps: KeyWorkDeps) {
@@ -102,7 +105,8 @@ export class KeyMaintenance {
   keepCertificate(): void {
     const { own, pool, self, renewWithToken } = this.#deps
     this.#certificates.start()
-    // Under a retired root, a superseded key opens no link on which a renewal could be refused.
+    // With a superseded key and a retired root, this node cannot even connect to request a renewal. So treat the failed
+    // connection as a rejection of the key.
     pool.observe((event) => {
       if (event.type !== 'missed' || renewWithToken === undefined || this.#isKeyRejected) return
       if (!isSkeinError(event.error, 'ERR_SKEIN_BAD_CERTIFICATE') || event.error.detail.reason !== 'retired-root') return

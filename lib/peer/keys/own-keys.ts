@@ -9,7 +9,10 @@ import { Credentials, type KeyPair, type KeyStore, type StoredKeys } from '../..
 /** Delay before retrying a failed save, for example on a full disk. */
 const retryMs = 5_000
 
-/** This peer's key, certificate and trust: in use on its links, and on disk when it has a directory. */
+/**
+ * Holds this peer's key pair, certificate and trusted root CAs. Its connections use them through `credentials`, and they are
+ * saved to the data directory if there is one.
+ */
 export class OwnKeys {
   readonly credentials: Credentials
   /** The last known ids of removed nodes. A manager consults its tables instead. */
@@ -55,11 +58,12 @@ export class OwnKeys {
     return this.#stored.dataKey
   }
 
-  /** True if a passphrase seals the keys on disk. */
+  /** True if the keys on disk are encrypted with a passphrase. */
   get isSealed(): boolean {
     return this.#store?.seals === true
   }
 
+  /** The roots and join tokens of a cluster that this peer is bootstrapping, until its first records are written. */
   get founding(): Access | undefined {
     return this.#stored.founding
   }
@@ -90,7 +94,10 @@ export class OwnKeys {
     this.credentials.replace({ own: { certificate, keys: this.keys } })
   }
 
-  /** Whether a node may link here, as far as a worker knows. */
+  /**
+   * Returns an error if `node` is known to have been removed, and so may not connect. For workers, which have no tables to
+   * consult.
+   */
   admit(node: string): SkeinError | undefined {
     if (!this.removed.has(node)) return undefined
     const message = `node ${node} was removed from this cluster; join again with an empty directory`
@@ -123,7 +130,7 @@ export class OwnKeys {
     return wireGuardKey
   }
 
-  /** See `StoredKeys.meeting`. */
+  /** The encoded Paxos state that is saved while several peers bootstrap a cluster together. */
   get meeting(): Uint8Array | undefined {
     return this.#stored.meeting
   }
@@ -133,7 +140,7 @@ export class OwnKeys {
     await this.save()
   }
 
-  /** Adopts a founder's certificate and the data for the first records. */
+  /** Adopts the result of a bootstrap: this peer's certificate and the data for the cluster's first records. */
   async began(certificate: Uint8Array, trust: TrustUpdate['trust'], dataKey: Uint8Array, founding: Access): Promise<void> {
     this.#stored = { ...this.#stored, certificate, trust, dataKey, founding }
     this.credentials.replace({ own: { certificate, keys: this.keys }, trust })

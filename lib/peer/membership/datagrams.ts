@@ -1,3 +1,7 @@
+/**
+ * Opens the encrypted UDP channel that the SWIM failure detector uses alongside the peer's links (its connections to other
+ * peers), and exports the channel's counters as metrics.
+ */
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { DatagramLane, type DatagramLaneOptions, type DatagramSocket, UdpSocket } from '../../overlay/datagram/index.js'

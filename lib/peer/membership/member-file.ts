@@ -1,4 +1,7 @@
-/** Saves the member list for the next start. */
+/**
+ * Saves the list of peers that the SWIM failure detector knows (its members) to a file, so that the peer knows them again after a
+ * restart.
+ */
 import { readFile, writeFile } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
 import { codeOf, messageOf } from '../../base/errors.js'

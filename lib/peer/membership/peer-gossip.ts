@@ -1,4 +1,8 @@
-/** Connects gossip to a peer's manager links and to the node states in the store. */
+/**
+ * Sets up a peer's gossip, which spreads task states, load, usage and endpoints outside the Raft log. Each row is written only by
+ * its owner node, and belongs to a scope, a set of rows that are replicated together. Endpoints have one scope for each network.
+ * Everything else is in the managers' scope.
+ */
 
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
@@ -47,7 +51,10 @@ export interface PeerGossipOptions {
   managers(): readonly string[]
 }
 
-/** Polling interval for changes of the manager list that cause no link event. A leader also retracts stray rows then. */
+/**
+ * Polling interval for changes of the manager list that cause no link event. At the same interval, the leader retracts the rows
+ * of nodes that have left a network.
+ */
 const checkIntervalMs = { manager: 1_000, worker: 2_000 } as const
 
 /** Two of gossip's flush periods. */

@@ -1,4 +1,7 @@
-/** Connects SWIM membership to a peer's links, the list of removed nodes and the member file. */
+/**
+ * Runs SWIM, the failure detector by which peers learn which other peers (members) are alive. Connects it to this peer's links,
+ * the list of removed nodes, and the file that keeps the member list across restarts.
+ */
 import type { Clock } from '../../base/clock.js'
 import type { NodeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
@@ -57,7 +60,7 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
       this.#file = new MemberFile(file, { clock, logger, checkDir, snapshot: () => this.#runner.snapshot() })
   }
 
-  /** Loads the members saved by the previous run. Sends and receives nothing until `start`. */
+  /** Loads the members saved before the last restart. Sends and receives nothing until `start`. */
   static async open(options: PeerMembershipOptions): Promise<PeerMembership> {
     const { file, logger } = options
     return new PeerMembership(options, file === undefined ? undefined : await loadSavedMembers(file, logger))
@@ -75,6 +78,10 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
     for (const { identity, dialledAt } of this.#o.pool.links) this.#runner.evidence(identity.node, 'linked', dialledAt)
   }
 
+  /**
+   * The failure detector's evidence about a node, from which the leader decides whether it is down. Undefined for an unknown
+   * node.
+   */
   member(node: string): NodeSign | undefined {
     const { core } = this.#runner
     const [record, view] = [core.record(node as NodeId), this.#runner.member(node)]

@@ -2,7 +2,10 @@ import { deathGraceMs } from '../../model/apps/lease.js'
 import type { TcpTriage } from '../../overlay/swim/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 
-/** True if the managers that refuse this node's connections leave no majority. See `deathGraceMs`. */
+/**
+ * Tries a TCP connection to each other manager. True if at least half of all managers actively refuse it, so that the rest cannot
+ * form a majority. Timeouts do not count. See `deathGraceMs`.
+ */
 export async function isRefusedByManagers(
   self: string,
   managers: readonly ManagerAddress[],

@@ -1,4 +1,7 @@
-/** Ends all that runs for a peer's directory: the peer, the containers that it has kept, and their proxy. */
+/**
+ * Implements `skein down`. Stops everything that runs for one data directory: the peer's process, and the containers and proxy
+ * that can outlive it. The engine is the Docker daemon.
+ */
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -24,7 +27,10 @@ export interface DownResult {
 
 const engineFile = (dir: string): string => join(stateDirAt(dir).tasks, 'engine')
 
-/** Never rejects, because the socket can also be named later. */
+/**
+ * Saves the engine's socket in the directory for `bringDown`. Ignores errors, because the socket can also be given to `bringDown`
+ * directly.
+ */
 export async function recordEngine(dir: string, socket: string): Promise<void> {
   const absolute = socket.includes('://') ? socket : resolve(socket)
   await mkdir(stateDirAt(dir).tasks, { mode: 0o700 }).catch(() => undefined) // it exists
@@ -39,7 +45,8 @@ export async function bringDown({ dir, socket, usualSocket, signal }: DownOption
   const engine = socket ?? (await readFile(engineFile(dir), 'utf8').catch(() => usualSocket))
   const pid = await runningPeerOf(stateDirAt(dir))
   const byPeer = pid === undefined ? undefined : await stopPeer(dir, pid, identity.node, engine, signal)
-  // Stopping containers may still call each other, so the proxy ends last. It also ends if the engine is away.
+  // Containers may still call each other while they stop, so the proxy is stopped last. It is stopped even if the engine is
+  // unreachable.
   const proxies = await persistentProxiesOf(dir)
   try {
     const { removeLeftoverContainers } = await import('../../runtime/drivers/docker/host/leftover-containers.js')
@@ -63,8 +70,8 @@ async function runningPeerOf(dir: StateDir): Promise<number | undefined> {
 }
 
 /**
- * The peer stops its containers itself, so that they are drained and the cluster does not wait for their return. Resolves with
- * what the peer had.
+ * Signals the peer and waits for it to release the directory. The peer stops its containers itself, so that they are drained and
+ * the cluster does not wait for their return. Resolves with the containers and the number of proxies that it had.
  */
 async function stopPeer(
   path: string,
@@ -75,7 +82,7 @@ async function stopPeer(
 ): Promise<Omit<DownResult, 'hasStoppedPeer'>> {
   const dir = stateDirAt(path)
   const { listLeftoverContainers } = await import('../../runtime/drivers/docker/host/leftover-containers.js')
-  // The removal of what is left reports an engine that is away.
+  // Ignore an unreachable engine here. `bringDown` reports it when it removes the leftover containers.
   const containers = engine === undefined ? [] : await listLeftoverContainers(node, engine, path).catch(() => [])
   const proxies = await persistentProxiesOf(path)
   proxies.leave()
@@ -86,7 +93,10 @@ async function stopPeer(
   return { containers, proxies: proxies.count }
 }
 
-/** The process that has locked the directory. To try the lock would write files, which may then belong to another user. */
+/**
+ * Finds the pid that has locked the directory, from /proc/locks. Trying to take the lock instead would write files, which might
+ * then belong to the wrong user.
+ */
 async function holderOf({ db }: StateDir): Promise<number | undefined> {
   const lock = await stat(join(db, 'LOCK')).catch(() => undefined)
   if (lock === undefined) return undefined

@@ -1,4 +1,7 @@
-/** Creates the directory of a founding manager whose tables are already filled. */
+/**
+ * Writes the data directory of the founder, the first manager of a cluster that is restored from a backup. It gets new keys, a
+ * Raft log that already contains the restored tables, and the backup's blobs (`copies`).
+ */
 
 import { access, type FileHandle, mkdir, open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -33,7 +36,7 @@ export interface FounderOptions {
   readonly random: Random
 }
 
-/** A new cluster with keys, root and tokens of its own; writes nothing. */
+/** Generates the new cluster's id, keys, root CA and join tokens. Writes nothing. */
 export async function planFounder({ dir, name, nowMs, random }: FounderOptions): Promise<PlannedFounder> {
   const nobody = { joinString: undefined, stored: undefined, keys: undefined }
   const plan = await planPeer({ dir, name, isNamed: true, nowMs, random, ...nobody })
@@ -74,7 +77,7 @@ export async function rejectUsedDir(dir: string): Promise<void> {
 
 /**
  * Writes the keys first and the identity last, so that a peer refuses a directory left incomplete by a crash.
- * @param tablesOf Called after the last copy, because a backup ends with rows.
+ * @param tablesOf Called after the last blob is written, because table rows follow the blobs in a backup.
  * @throws {SkeinError} as `rejectUsedDir`, and ERR_SKEIN_STORAGE
  */
 export function writeFounder(...args: Parameters<typeof writeFiles>): Promise<void> {
@@ -145,7 +148,7 @@ async function namesIn(dir: string): Promise<readonly string[]> {
   }
 }
 
-/** The database's lock is the directory's lock. */
+/** Throws ERR_SKEIN_DIR_IN_USE if a peer runs on `dir`. A running peer holds the database's lock. */
 export async function rejectRunning(dir: string): Promise<void> {
   try {
     await (await LevelStorage.open(stateDirAt(dir).db)).close()

@@ -1,5 +1,7 @@
 /**
- * offline: works on the directory of a stopped peer. It restores a backup, inspects and recovers Raft, and locks the keys.
+ * offline: operations on a data directory whose peer is not running, which therefore need no cluster. They restore a backup into
+ * a new directory, inspect the Raft log, recover from the permanent loss of the other managers, and encrypt the peer's keys with
+ * a passphrase.
  *
  * May import: all lower layers, peer. Must never know: the command line.
  * @module

@@ -1,4 +1,7 @@
-/** Inspects the Raft log of a stopped peer. Changes nothing under `raft/`. */
+/**
+ * Verifies and dumps the Raft log of a stopped manager, without changing anything under `raft/`. The log's commands are encrypted
+ * ("sealed") with the data key in keys.json.
+ */
 
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -22,7 +25,7 @@ export interface DumpOptions {
   readonly from?: number
   /** Only entries up to this index. */
   readonly to?: number
-  /** Needed if the directory's keys are sealed. */
+  /** Needed if the directory's keys are encrypted. */
   readonly passphrase?: string | undefined
 }
 
@@ -163,7 +166,10 @@ async function foreign(path: string, { segments }: LogReport): Promise<readonly 
 export interface LogOpener {
   readonly sealing: LogSealing | undefined
   readonly remedy: string
-  /** The keys of the last run of puts whose entries have yet to be read. */
+  /**
+   * A batch of kv puts is stored in its first entry, and each later entry is only a marker. These are the keys of the markers
+   * still to be read.
+   */
   keysLeft?: string[]
 }
 

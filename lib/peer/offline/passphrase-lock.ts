@@ -9,9 +9,9 @@ import { removeControlFile } from '../directory/control-file-location.js'
 import { forOwner } from '../directory/owner.js'
 
 /**
- * Seals the directory's keys, so that a peer needs the passphrase to start. Pass `old` to change the passphrase.
- * @throws {SkeinError} ERR_SKEIN_LOCKED (sealed already, and `old` does not open it), ERR_SKEIN_INVALID_OPTION (no keys there),
- * ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_CORRUPT, ERR_SKEIN_DIR_UNUSABLE
+ * Encrypts the directory's keys, so that a peer needs the passphrase to start. Pass `old` to change the passphrase.
+ * @throws {SkeinError} ERR_SKEIN_LOCKED (already encrypted, and `old` is missing or wrong), ERR_SKEIN_INVALID_OPTION (no keys
+ * there), ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_CORRUPT, ERR_SKEIN_DIR_UNUSABLE
  */
 export async function lockPeerDir(dir: string, passphrase: string, old?: string): Promise<void> {
   if (old === undefined && (await new KeyStore(dir).isLocked())) {

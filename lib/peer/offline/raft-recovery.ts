@@ -31,7 +31,7 @@ export interface RaftDirRecovery extends Omit<RecoveryPlan, 'entries'> {
 }
 
 export interface RecoverOptions {
-  /** Needed if the directory's keys are sealed. */
+  /** Needed if the directory's keys are encrypted. */
   readonly passphrase?: string | undefined
 }
 

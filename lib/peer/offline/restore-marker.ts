@@ -1,9 +1,12 @@
-/** The marker by which a directory remembers its off-site run, so that the same restore can be repeated for ever. Pure. */
+/**
+ * Defines the marker file that records which off-site backup (a "run") a data directory was restored from. It makes a restore
+ * idempotent: repeating the same request does nothing, and a different request is rejected. Does no I/O.
+ */
 import type { BackupRunInfo } from '../../features/backup/index.js'
 
 export const restoreMarkerFile = 'restored-run.json'
 
-/** What a repeated call has to agree with. */
+/** The options that a repeated restore must match. */
 export interface RunRequest {
   readonly url: string
   readonly run?: string | undefined
@@ -11,6 +14,7 @@ export interface RunRequest {
   readonly skipCompletedJobs?: boolean | undefined
 }
 
+/** The inputs for bootstrapping a cluster from an off-site backup. */
 export interface RunFounding {
   readonly dir: string
   readonly name: string
@@ -20,6 +24,10 @@ export interface RunFounding {
   readonly skipCompletedJobs?: boolean | undefined
 }
 
+/**
+ * Describes how the recorded restore differs from the requested one, as a phrase for an error message. Undefined if they are
+ * compatible.
+ */
 export function differenceOf(
   marker: RunRequest,
   { url, run = marker.run, isRehearsal, skipCompletedJobs }: RunRequest,
@@ -30,5 +38,5 @@ export function differenceOf(
   return isRehearsal && !marker.isRehearsal ? 'without --rehearse' : undefined
 }
 
-/** The first line of the input of `skein server found-from-run`. The run's backup of the state follows it. */
+/** The first line of the input of `skein server found-from-run`. The backup of the cluster state follows it. */
 export type RunRestoreHeader = Pick<RunFounding, 'url' | 'facts' | 'skipCompletedJobs'> & { readonly key: string }

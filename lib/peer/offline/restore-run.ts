@@ -1,4 +1,7 @@
-/** Founds a cluster from an off-site run. */
+/**
+ * Creates the data directory of a new cluster's first manager from an off-site backup (a "run"). A marker file records the
+ * restore, so that a repeated call does nothing and an interrupted one starts again.
+ */
 
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -38,7 +41,10 @@ export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCl
   return restored
 }
 
-/** Call `isFounded` first. @param state The run's backup of the state. */
+/**
+ * Writes the directory and its marker. Call `isAlreadyRestored` first.
+ * @param state The part of the backup that contains the cluster state.
+ */
 export async function foundFromRun(state: AsyncIterable<Uint8Array>, founding: RunFounding): Promise<RestoredCluster> {
   const { dir, name, url, key, facts, skipCompletedJobs } = founding
   const [file, marker] = [
@@ -57,7 +63,7 @@ export async function foundFromRun(state: AsyncIterable<Uint8Array>, founding: R
 }
 
 /**
- * True if an earlier call has founded the directory. Otherwise removes what an interrupted call has left.
+ * True if an earlier call has completed the same restore. Otherwise removes what an interrupted call has left.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the directory holds anything else
  */
 export async function isFounded(dir: string, requested: RunRequest): Promise<boolean> {

@@ -1,4 +1,7 @@
-/** Founds a new cluster from a backup, as the directory of its first manager. */
+/**
+ * Restores a backup as a new cluster, by writing the data directory of its first manager (the founder). The caller then starts a
+ * peer on that directory.
+ */
 
 import { createReadStream } from 'node:fs'
 import { messageOf, SkeinError } from '../../base/errors.js'
@@ -106,7 +109,10 @@ export async function restoreChunks(
   return await foundFrom(chunks, file, { ...checkedFounder(dir, name), keyOf, skipCompletedJobs })
 }
 
-/** @internal */
+/**
+ * Validates the first manager's directory and name. The name defaults to a generated one.
+ * @internal
+ */
 export function checkedFounder(dir: string, name = madeUpName(thisHost().hostname, systemRandom)) {
   if (typeof dir !== 'string' || dir === '')
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'dir: expected the path of a new directory', { option: 'dir', got: dir })
@@ -122,7 +128,11 @@ interface Founding {
   readonly skipCompletedJobs?: boolean | undefined
 }
 
-/** Reads the backup once. Its copies may not fit into memory, so they are written as they arrive. @internal */
+/**
+ * Writes the directory in one pass over the backup. Its blobs (`copies`) may not fit into memory, so they are written as they
+ * arrive.
+ * @internal
+ */
 export async function foundFrom(
   chunks: AsyncIterable<Uint8Array>,
   file: string,
@@ -152,7 +162,7 @@ export async function foundFrom(
       full = tables.finish(file, copies, run)
     }
     take(start.subarray(headBytes))
-    // A backup without copies is verified before anything is written.
+    // A backup without blobs is verified before anything is written.
     while (full === undefined && found.length === 0) take((await source.next()).value)
     async function* parts(): AsyncGenerator<CopyPart> {
       for (yield* found.splice(0); full === undefined; yield* found.splice(0)) take((await source.next()).value)

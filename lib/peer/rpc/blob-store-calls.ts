@@ -1,4 +1,7 @@
-/** Both ends of `agent.shelf`, by which the leader reaches the blobs of any node. */
+/**
+ * The caller and the handler of the `agent.shelf` RPC, by which the leader operates on any node's blob store. Blobs are image
+ * layers and uploaded files, stored under their digest.
+ */
 import { type Clock, timerMaxMs } from '../../base/clock.js'
 import type { BlobStore } from '../../features/blobs/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
@@ -14,13 +17,14 @@ import { asBroken } from './bulk.js'
 import { waitForLink } from './manager-calls.js'
 import { readParameters } from './read-parameters.js'
 
-/** For what does not read a whole blob. A sync on a busy disk can take long. */
+/** The timeout of requests that do not read a whole blob. It is generous, because a sync on a busy disk can be slow. */
 const briefMs = 120_000
 
 export function blobStoreHandler(blobStore: () => BlobStore): RpcHandler {
   return (value, { signal }) => blobStore().handle(readParameters(blobRequestSchema, value), signal)
 }
 
+/** Lets other nodes download this node's blobs through the bulk transport. */
 export function offerBlobStore(bulk: BulkTransport, blobStore: BlobStore): void {
   const readCopy = (params: unknown): AsyncIterable<Uint8Array> => {
     const { name, offset } = readParameters(blobReadSchema, params)

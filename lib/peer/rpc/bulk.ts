@@ -1,4 +1,8 @@
-/** Implements `Bulk` on the links: over a second link to the offering node, or through the leader if that node cannot be dialled. */
+/**
+ * Transfers large data, such as blobs and volume contents, between nodes. A node offers a source under a ticket, and another node
+ * uses that offer to read from it or write to it. The data takes a separate link (connection) to the offering node, or is relayed
+ * through the leader if that node cannot be dialled.
+ */
 import { randomBytes } from 'node:crypto'
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
@@ -27,7 +31,7 @@ interface Way {
 /** From a worker to its manager, on to the leader, and on to the node. */
 const hopsMax = 3
 const requestSchema = v.object({ offer: offerSchema, params: v.unknown(), hops: v.picklist([1, 2, 3]) })
-/** An address that did not respond is left alone for this long. Each try may cost the whole deadline of a dial. */
+/** How long an address is skipped after a failed dial. Each attempt may take the whole dial timeout. */
 const undialledMs = 60_000
 const itemBytesMax = 512 * 1024
 
@@ -101,7 +105,7 @@ export class PeerBulk implements BulkTransport {
     return way
   }
 
-  /** Falls back on the main link, which paces its calls so that heartbeats overtake them. */
+  /** Prefers a separate bulk link. Falls back on the main link, which paces its calls so that they do not hold up heartbeats. */
   async #linkTo({ node, address }: ManagerAddress): Promise<Way | undefined> {
     const { clock, pool } = this.#deps
     for (const [each, atMs] of this.#failedAtMs) if (clock.now() - atMs > undialledMs) this.#failedAtMs.delete(each)
@@ -131,7 +135,10 @@ function requestOf({ node, address, ticket }: BulkOffer, params: unknown, hops: 
   return { offer: { node, address, ticket }, params: params ?? null, hops: hops + 1 }
 }
 
-/** A handler that passed a link's error on would make its caller look for another leader. */
+/**
+ * Converts a link's error into an interrupted transfer. If a handler rethrew it unchanged, its caller would look for another
+ * leader.
+ */
 export function asBroken(error: unknown): unknown {
   const isOfLink = retryClassOf(error) !== undefined || isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')
   return isOfLink ? broken(messageOf(error), error) : error

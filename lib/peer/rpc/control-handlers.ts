@@ -29,7 +29,10 @@ export function installControlHandlers(handlers: Map<string, RpcHandler>, deps: 
     handlers.set(wireNameOf(method), isStream(method) ? streamHandler(method, deps) : callHandler(method, deps))
 }
 
-/** A link refuses a method that its role may never call, before the API gate sees it. */
+/**
+ * Returns a callback that records a link's rejections in the audit log. A link rejects a method that the caller's role may never
+ * call, so the API gate never sees it.
+ */
 export function auditRejections(manager: () => FullManager | undefined) {
   return ({ identity, remote }: Link, wireName: string, rejection: SkeinError): void => {
     const [methodName, own] = [methodNames.find((each) => wireNameOf(each) === wireName), manager()]
@@ -59,7 +62,8 @@ function callHandler(method: UnaryMethod, { gate, manager }: ControlHandlerDeps)
     }
     const response = await gate.call(forwarded ? 'forwarded' : 'link', method, params, head)
     if (token === undefined || identity.role !== 'operator' || own === undefined) return response
-    // The token may belong to a new root that revokes this client. Catch up with the leader and check the client again.
+    // The response contains a join token, which may belong to a new root CA that revokes this client. Catch up with the leader
+    // and check the client again.
     await own.confirm(deadlineMs).catch((error: unknown) => {
       throw token === 'replaced' ? unknownOutcome(method, requestId, error) : error
     })
@@ -68,7 +72,11 @@ function callHandler(method: UnaryMethod, { gate, manager }: ControlHandlerDeps)
   }
 }
 
-/** The control server checks whether the key has ended. @throws {SkeinError} ERR_SKEIN_STOPPED, ERR_SKEIN_BAD_ACCESS_KEY */
+/**
+ * Looks up the holder of the caller's access key; undefined for other callers. The control server checks whether the key is still
+ * valid.
+ * @throws {SkeinError} ERR_SKEIN_STOPPED, ERR_SKEIN_BAD_ACCESS_KEY
+ */
 function keyOf({ role, key }: Identity, manager: FullManager | undefined): KeyHolder | undefined {
   if (role !== 'key') return undefined
   if (manager === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'this peer is no longer a manager', { what: 'manager' })

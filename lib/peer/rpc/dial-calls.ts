@@ -1,4 +1,8 @@
-/** A node's end of `agent.dial`. */
+/**
+ * Handles the `agent.dial` RPC, by which the leader asks a node to test whether it can connect to (dial) other nodes at their
+ * advertised addresses. The request can also carry earlier results: whether this node can be dialled, for its proxy's tunnels,
+ * and the results for other nodes, which a manager stores.
+ */
 import { isOneOf, messageOf } from '../../base/errors.js'
 import type { Manager } from '../../control/manager/index.js'
 import { type LinkPool, noLinkTo } from '../../overlay/transport/index.js'
@@ -18,7 +22,7 @@ export interface Dialler {
   thePool(): LinkPool
 }
 
-/** One end is busy, stops, or is changing its certificate. */
+/** Errors that do not show whether an address is reachable: one side is busy, is stopping, or is changing its certificate. */
 const passing = [
   'ERR_SKEIN_BUSY',
   'ERR_SKEIN_STOPPED',
@@ -41,7 +45,10 @@ export async function handleDial(peer: Dialler, request: DialRequest): Promise<u
   return await Promise.all(targets.map(({ id, address }) => tryAddress(pool, id, address)))
 }
 
-/** The handshake proves who responds. A second link leaves the main link alone, and every release accepts it. */
+/**
+ * Returns `{}` if the handshake shows that `node` is at `address`, a `fault` if not, and null if the test is inconclusive. It
+ * opens a separate bulk link, which does not disturb the main link and which every release accepts.
+ */
 async function tryAddress(pool: LinkPool, node: string, address: string): Promise<DialResponse[number]> {
   try {
     const link = await pool.dial(address, { purpose: 'bulk', deadlineMs: dialMs })

@@ -1,4 +1,8 @@
-/** Connects a node's container engine with the leader, in both directions. */
+/**
+ * The calls between the leader and a node's container engine (Docker). `callEngine` runs the leader's image and volume requests
+ * on the local driver. The other functions build the callbacks through which the node calls the control API. In them, `ref`
+ * identifies this node.
+ */
 
 import * as v from 'valibot'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
@@ -57,7 +61,7 @@ export function engineStoreHost(caller: ControlCaller, cluster: string, ref: str
       try {
         return await caller.call('volumes.admit', { ref, task, imagePaths }, headOf('volumes', { signal }))
       } catch (error) {
-        // Managers of release 0.4.0 check no data.
+        // Managers of release 0.4.0 do not check a task's volume data, so let the task start.
         if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) return { type: 'go', existing: [], isGlobal: false }
         throw error
       }

@@ -6,8 +6,9 @@ import type { Agent } from '../../runtime/agent/index.js'
 import type { Ingress } from '../../runtime/ingress/index.js'
 
 /**
- * Streams the log of a local task for a manager.
- * @param task With `request.access` or `request.kept`, the id of a service.
+ * Streams a log from this node for a manager: a task's output, a service's retained output (`request.kept`), or the proxy's
+ * access log (`request.access`).
+ * @param task A task id or, with `request.access` or `request.kept`, a service id.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION
  */
 export function localLogs(
@@ -35,7 +36,10 @@ export function localLogs(
   return isSearch(request) ? matchingLines(agent.logs(task, options), request) : agent.logs(task, options)
 }
 
-/** Applies `tail` to the matches. Without it, one match more than the limit tells the leader that the response is cut. */
+/**
+ * Searches a log, and applies `tail` to the matches. Without `tail`, it yields up to one match more than the limit, so that the
+ * leader can detect truncation.
+ */
 async function* searched(
   read: (options: LogOptions) => AsyncIterable<UnitLogLine>,
   { tail, ...options }: LogOptions,

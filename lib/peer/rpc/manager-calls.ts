@@ -1,4 +1,7 @@
-/** A manager's outgoing calls to other peers. */
+/**
+ * A manager's outgoing RPCs. They forward API calls to the leader, read task logs from other nodes, and send requests to a node's
+ * container engine or proxy.
+ */
 
 import * as v from 'valibot'
 import { deferred } from '../../base/async/deferred.js'
@@ -16,7 +19,7 @@ import { callEngine } from './engine-calls.js'
 type Calls = Pick<ManagerOptions, 'remoteLogs' | 'forward' | 'forwardStream'>
 /** How long to wait for a link to a worker. Its standby link moves to a new leader within a second. */
 const linkWithinMs = 1_500
-/** A line has at most six fields. */
+/** The limit on decoded values in one log line, which has only a few fields. */
 const lineValuesMax = 32
 const timeMs = v.pipe(v.number(), v.maxValue(8.64e15))
 const lineSchema = v.object({

@@ -1,4 +1,7 @@
-/** Answers `logs` on a worker. Without a manager, the worker gives the lines that it holds itself, and says so. */
+/**
+ * Serves `logs` on a worker. Requests normally go to a manager through `relay`. If no manager is reachable, the worker returns
+ * the output of its own tasks, with a notice that the log is incomplete.
+ */
 
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
@@ -32,7 +35,7 @@ interface Reading extends OwnLogsDeps {
 }
 
 const dialMs = 2_000
-/** Each poll reads this far back, because an engine hands a line over a moment after it has stamped the line. */
+/** Each poll reads this far back, because the container engine delivers a line shortly after timestamping it. */
 const overlapMs = 2_000
 
 const ownStreams: {
@@ -44,7 +47,7 @@ const ownStreams: {
   ) => AsyncIterable<MethodResult<M>>
 } = { logs }
 
-/** The relay, except that `ownStreams` do not depend on a manager. */
+/** Wraps the relay so that the methods in `ownStreams` also work without a manager. */
 export function withOwnLogs(deps: OwnLogsDeps): ControlCaller {
   const { relay, stopping } = deps
   return {
@@ -75,7 +78,10 @@ async function* logs(deps: OwnLogsDeps, request: LogRequest, signal?: AbortSigna
   yield* withoutManager(reading, request, new LogPosition(request))
 }
 
-/** The relay would wait for a manager in silence, so this node's own lines take its place whenever no manager responds. */
+/**
+ * Follows a log, and switches to this node's own lines whenever no manager responds. The relay alone would wait without any
+ * output.
+ */
 async function* following(reading: Reading, request: LogRequest, head: StreamHead | undefined): AsyncGenerator<LogLine> {
   const { clock, relay, signal } = reading
   const position = new LogPosition(request)
@@ -94,7 +100,7 @@ async function* following(reading: Reading, request: LogRequest, head: StreamHea
   }
 }
 
-/** Never rejects. The relay reports a manager's refusal. */
+/** Never rejects. A manager that rejects this node counts as reachable, and the relay reports that error. */
 function isAlone({ choice, signal }: Reading): Promise<boolean> {
   return choice.link(dialMs, signal).then(
     () => false,
@@ -102,7 +108,10 @@ function isAlone({ choice, signal }: Reading): Promise<boolean> {
   )
 }
 
-/** A followed log polls this node until a manager responds. Returns the request for what the other nodes wrote meanwhile. */
+/**
+ * Yields this node's own lines. With `follow`, polls until a manager responds, and returns the request that fetches what the
+ * other nodes wrote meanwhile.
+ */
 async function* withoutManager(
   reading: Reading,
   request: LogRequest,
@@ -137,7 +146,10 @@ async function read({ clock, agent, self, scope, signal }: Reading, request: Log
   return { lines, notices, beganMs: responses[0]?.beganMs ?? clock.wallMs() }
 }
 
-/** Finds the name among this node's tasks. The API gate has cut `namespace` to the caller's rights, and a worker's own apply too. */
+/**
+ * Finds the requested service or task among this node's tasks. The API gate has already restricted `namespace` to the caller's
+ * permissions; the worker's own permissions apply too.
+ */
 function scopeOf({ agent, self }: OwnLogsDeps, request: LogRequest, namespace: string | undefined): LogScope | undefined {
   const tasks = agent()?.loggedTasks() ?? []
   if (tasks.length === 0) return undefined

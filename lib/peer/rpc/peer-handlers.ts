@@ -1,4 +1,8 @@
-/** A peer's RPC handlers, by method. Each handler validates its parameters. */
+/**
+ * Registers the handlers for the RPCs that a peer receives: the control API, joining and certificates (`join.*`), managers'
+ * requests to this node (`agent.*`), and calls between managers. Methods that need a manager throw ERR_SKEIN_NOT_LEADER on a
+ * worker.
+ */
 
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
@@ -33,7 +37,7 @@ export interface PeerHandlerDeps extends ControlHandlerDeps {
   readonly clock: Clock
   dial(request: DialRequest): Promise<unknown>
   engine(request: unknown, signal: AbortSignal): Promise<unknown>
-  /** Handles `join.meet` from a peer that holds a founding token. */
+  /** Handles `join.meet`, by which peers with a bootstrap token discover each other and agree on a new cluster. */
   meet(question: unknown): Promise<unknown>
   agent(): Agent | undefined
   readonly bulk: PeerBulk

@@ -1,4 +1,7 @@
-/** Both ends of `agent.task`, the call by which a manager reaches a task on any node. */
+/**
+ * The caller and the handler of the `agent.task` RPC, by which a manager sends a request, such as for stats, to a task on any
+ * node and streams the responses. Requests for a local task go straight to this node's agent, which runs its tasks.
+ */
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'

@@ -1,4 +1,7 @@
-/** Both ends of `agent.usage`, by which a manager fetches the metrics of tasks from a node, or the hour from another manager. */
+/**
+ * The caller and the handler of the `agent.usage` RPC. A manager uses it to fetch task metrics from a node ('tasks'), or the last
+ * hour of usage history from another manager ('hour').
+ */
 import * as v from 'valibot'
 import type { FullManager } from '../../features/manager-list.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
@@ -30,7 +33,7 @@ export function usageCaller(self: string, own: OwnUsage, pool: Pick<LinkPool, 'c
       : await pool.call(node, 'agent.usage', forAnyRelease(request), { deadlineMs })
 }
 
-/** The mark lets a manager before release 0.7.0 ignore the field. */
+/** Sends `removed` as `removed?`. The question mark lets a manager older than release 0.7.0 ignore the unknown field. */
 function forAnyRelease(request: UsageRequest): object {
   if (request.type !== 'hour') return request
   const { removed, ...older } = request

@@ -73,7 +73,8 @@ export class HeartbeatRelay {
     const gathered = this.#gathered.get(leader) ?? this.#begin(leader)
     const response = deferred<RelayedResponse>()
     gathered.beats.push({ node, session, heardMs: this.#deps.clock.now(), observation, response })
-    // A batch of many lists of tasks could exceed the size of a message.
+    // Each gap lists tasks that the worker could not observe. Send it at once, because many such lists could exceed the message
+    // size limit.
     if (gathered.beats.length >= beatsMax || observation?.gaps.length) this.#passOn(leader)
     return await response.promise
   }

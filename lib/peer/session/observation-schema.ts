@@ -9,5 +9,9 @@ const gap = v.object({
   why: v.pipe(v.string(), v.maxLength(gapReasonMax)),
 })
 
-/** The optional `Observation` of a heartbeat. */
+/**
+ * Validates the optional `ObservationReport` in a worker's heartbeat, which tells the leader how reliable the worker's task
+ * states are. `lagMs` is the age of the last ping that its drivers responded to. A gap is a period in which it could not observe
+ * some tasks.
+ */
 export const observationSchema = v.exactOptional(v.object({ lagMs: age, gaps: v.array(gap) }))

@@ -1,7 +1,7 @@
 /**
- * Moves a worker's session back to its preferred manager, the first in the worker's rendezvous order. Without this, a rolling restart
- * leaves all workers on the manager that restarted first. Each worker moves at a random time, and only over a stable link. The
- * session stays open; only its route to the leader changes.
+ * Moves a worker's session (its registration with the leader, which any manager can relay) back to its preferred manager, chosen
+ * by rendezvous hashing. Without this, a rolling restart leaves all workers on the manager that restarted first. Each worker
+ * moves at a random time, and only over a stable link. The session stays open; only its route to the leader changes.
  */
 
 import type { Clock } from '../../base/clock.js'
@@ -65,6 +65,7 @@ export interface SessionRebalancerDeps {
   move(to: ManagerAddress): void
 }
 
+/** The name under which the pool keeps the trial link open. */
 const user = 'rebalancer'
 
 /** Runs `planRebalance` for the lifetime of one session. */

@@ -1,3 +1,7 @@
+/**
+ * Runs on every node, and connects its agent to the leader. The agent runs the node's tasks. Its session is the registration over
+ * which it receives them and sends heartbeats and task reports.
+ */
 import { createHash } from 'node:crypto'
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
@@ -148,7 +152,10 @@ export class SessionFinder {
     return next
   }
 
-  /** All managers in this worker's order: rendezvous hashing, so that a manager that comes or goes moves only its own share. */
+  /**
+   * All managers in this worker's order of preference. With rendezvous hashing, adding or removing a manager moves only that
+   * manager's share of the workers.
+   */
   #line(): readonly ManagerAddress[] {
     const { node, managers } = this.#deps
     return managers()
@@ -181,7 +188,10 @@ export class SessionFinder {
     return leader === undefined || leader === this.#deps.node ? undefined : addressOf(manager, leader)
   }
 
-  /** Keeps the session's link open. A manager's link to the leader needs no hold, because the mesh keeps it. */
+  /**
+   * Keeps the session's link open. A manager's link to the leader does not need this, because managers always stay linked to each
+   * other.
+   */
   #hold(next: ManagerAddress): void {
     const { pool } = this.#deps
     const before = this.#session
@@ -312,7 +322,7 @@ export class SessionFinder {
     return await this.#deps.pool.call(manager, method, params, { deadlineMs: callMs })
   }
 
-  /** Heartbeats use their own channel, so that large messages cannot make this node look silent. */
+  /** Heartbeats use their own channel, so that large messages cannot make this node appear unresponsive. */
   async #beat(manager: string, session: string, observation?: ObservationReport): Promise<unknown> {
     const params = { session, ...(observation && { observation }) }
     return await this.#deps.pool.call(manager, 'session.beat', params, { deadlineMs: callMs, channel: 'session' })
@@ -359,7 +369,7 @@ export class SessionFinder {
       const { manager, moved } = way
       const leg = anySignal([signal, moved.signal])
       try {
-        // The mark lets a manager before release 0.5.0 ignore the field.
+        // The question mark lets a manager older than release 0.5.0 ignore the unknown field.
         const params = { session, 'takesPieces?': true }
         const pieces = this.#deps.pool.stream(manager.node, 'session.assignments', params, { signal: leg })
         yield* joinPieces(pieces as AsyncIterable<AssignmentPiece>)

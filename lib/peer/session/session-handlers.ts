@@ -1,6 +1,7 @@
 /**
- * RPC handlers for workers' sessions. The leader serves the calls, and other managers forward them to it. A worker that loses its
- * manager can therefore continue over any manager link that it already has.
+ * RPC handlers for sessions, over which workers register, send heartbeats and task reports, and receive their tasks. The leader
+ * serves the `session.*` calls, and other managers forward them to it as `relay.*`. A worker that loses its manager can therefore
+ * continue over any manager link that it already has.
  */
 
 import * as v from 'valibot'

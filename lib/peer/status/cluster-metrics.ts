@@ -15,7 +15,9 @@ import { backupMetrics, cacheMetrics, queueMetrics, volumeMetrics, workloadMetri
 /** Well below the 10 s after which Prometheus gives a scrape up. */
 const call = { deadlineMs: 2_000 }
 
-/** The series of the whole cluster. Only the leader reports them, so that a sum over all peers counts everything once. */
+/**
+ * The Prometheus metrics of the whole cluster. Only the leader reports them, so that a sum over all peers counts everything once.
+ */
 export async function leaderMetrics(cluster: Cluster, manager: FullManager, clock: Clock): Promise<MetricValues> {
   const [{ items: services }, { items: nodes }, usage, problems, queues, caches] = await Promise.all([
     cluster.services.list({}, call),

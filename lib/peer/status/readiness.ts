@@ -2,7 +2,7 @@ import type { Status } from '../../protocol/contract/status.js'
 
 interface Condition {
   readonly phase: 'starting' | 'running' | 'stopping'
-  /** The response of `peer.ready()`. */
+  /** Whether the peer is in contact with a leader. */
   readonly isInContact: boolean
   readonly isDiskStalled?: boolean
   /** Undefined until the peer knows its cluster. */

@@ -1,7 +1,10 @@
 import type { Status } from '../../protocol/contract/status.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
 
-/** A worker's own view of the cluster: it knows managers, and nothing of raft. */
+/**
+ * The result of `peer.status()` on a worker. A worker takes no part in Raft, so the Raft fields are empty, and `quorum` counts
+ * the managers that it knows and those that it is connected to.
+ */
 export function workerStatus({ cluster, node, name }: StoredIdentity, managers: number, linked: number): Status {
   return {
     cluster,

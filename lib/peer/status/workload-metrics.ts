@@ -1,4 +1,7 @@
-/** The series of services, jobs, duties, queues, volumes and nodes. docs/reference/metrics.md describes each. Pure. */
+/**
+ * Computes the leader's Prometheus metrics for services, jobs, duties (singletons, cron jobs and leader callbacks), queues,
+ * volumes, backups, caches and nodes. docs/reference/metrics.md describes each. Does no I/O.
+ */
 
 import { dataStatsOf } from '../../control/orchestrator/volumes/data-stats.js'
 import { backupStatus } from '../../features/backup/leader/status.js'
@@ -166,7 +169,7 @@ export function cacheMetrics({ cacheBytes, items }: CacheStatus): MetricValues {
   }
 }
 
-/** An item whose measure is undefined has no sample. */
+/** Builds one metric for each measure, with a sample for each item. Undefined values are skipped. */
 function seriesOf<Item>(items: readonly Item[], labels: (item: Item) => MetricLabels, measures: Measures<Item>): MetricValues {
   const samplesOf = (measure: Measures<Item>[string]): readonly PrometheusSample[] =>
     items.flatMap((item) => {
@@ -191,7 +194,7 @@ function hasFailedRollout(view: StoreView, { id, rollout, gate }: Service): bool
   return rollout?.rollback?.isAutomatic === true && rollout.isDismissed !== true
 }
 
-/** Evaluates the last run that has come to its own end, so that the next run does not clear a failure until it succeeds. */
+/** Evaluates the last run that finished without being stopped, so that the next run does not clear a failure until it succeeds. */
 function hasFailedRun({ state, runs = [] }: NonNullable<Service['job']>): boolean {
   if (state === 'failed' || state === 'succeeded') return state === 'failed'
   const last = runs.find((run) => run.endedAt !== undefined && run.state !== 'stopped')

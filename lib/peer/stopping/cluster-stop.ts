@@ -9,7 +9,10 @@ export interface ClusterStopDeps {
   managers(): readonly string[]
 }
 
-/** Whether so many managers have left that no quorum remains. A silent manager does not count, because it may return. */
+/**
+ * Whether so many managers have announced their stop that no quorum remains. An unresponsive manager does not count, because it
+ * may return.
+ */
 export function isQuorumGone({ membership, voters, managers }: ClusterStopDeps): boolean {
   const hasLeft = (node: string): boolean => membership.member(node)?.state === 'left'
   const voting = voters()

@@ -1,13 +1,19 @@
-/** A signal carries no arguments, so `skein down` leaves a file that tells the peer to keep no container. */
+/**
+ * `skein down` stops a peer with SIGTERM, which carries no arguments. So it first writes a marker file that tells the peer to
+ * stop its containers too, even if it would normally leave them running.
+ */
 import { existsSync } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { StateDir } from '../directory/state-dir.js'
 
-/** The name has the peer's process id, so that a file which a killed command has left means nothing to the next peer. */
+/** The name contains the peer's pid, so that the next peer ignores a file left behind by a killed `skein down`. */
 const fileOf = (dir: StateDir, pid: number): string => join(dir.tasks, `down-${pid}`)
 
-/** Without the file, as on a full disk, the peer keeps its containers and the command removes them. */
+/**
+ * Runs `stop` while the marker exists. If it cannot be written, as on a full disk, the peer may keep its containers, and
+ * `skein down` removes them itself.
+ */
 export async function withDownMarker(dir: StateDir, pid: number, stop: () => Promise<void>): Promise<void> {
   await writeFile(fileOf(dir, pid), '', { flag: 'wx' }).catch(() => undefined)
   try {

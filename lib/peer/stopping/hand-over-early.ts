@@ -1,4 +1,7 @@
-/** Passes leadership on before a stopping leader's tasks and parts stop. The app's leader work would otherwise pause meanwhile. */
+/**
+ * Transfers leadership at the beginning of a leader's shutdown, before its tasks and components stop. The app's `onLeader` work
+ * would otherwise run nowhere until they had stopped.
+ */
 
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
@@ -7,7 +10,10 @@ import type { Agent } from '../../runtime/agent/index.js'
 
 /** After this time the peer stops without a session, and the new leader learns of the stop from gossip. */
 const sessionWithinMs = 1_000
-/** Without tasks the session only carries the farewell. A longer wait would delay managers that stop together. */
+/**
+ * The shorter wait for a node without tasks, which needs the session only to announce its stop. A longer wait would delay
+ * managers that stop together.
+ */
 const farewellWithinMs = 200
 const pollIntervalMs = 10
 

@@ -29,8 +29,8 @@ const callMs = 5_000
 const pollMs = 250
 
 /**
- * The time for moves: what the clean stop of the remaining tasks leaves over. A grace period is an upper bound that few tasks use,
- * so even the longest one leaves the moves a quarter of the timeout.
+ * The time available for moving tasks: the stop timeout, minus the time to stop the remaining tasks cleanly. It is at least a
+ * quarter of the timeout, because few tasks use their whole grace period.
  */
 export function moveBudgetMs(stopTimeoutMs: number, stopGraceMs: number): number {
   return Math.max(stopTimeoutMs / 4, stopTimeoutMs - stopGraceMs - lastConnectionsMs - closingMs)

@@ -11,7 +11,7 @@ export interface StopQuorumView {
   /** This manager removes itself from the voters, so a smaller majority is enough afterwards. */
   readonly leavesForGood: boolean
   readonly voters: readonly { readonly node: string; readonly isPresent: boolean; readonly isStopping: boolean }[]
-  /** The peers and clients that run a job or a cron run. */
+  /** The peers and clients that are running a queue job or a cron job, and whether each has announced that it is stopping. */
   readonly busy: readonly { readonly node: string; readonly hasAnnounced: boolean }[]
   /** Processes that got their signal together with this one may still be sending their announcements. */
   readonly isEarly: boolean
@@ -28,7 +28,7 @@ export interface QuorumDeps extends Pick<StopQuorumView, 'leavesForGood'> {
 }
 
 const earlyMs = 500
-/** How long this manager waits for its own stop to reach its tables. */
+/** How long this manager waits for its own stop announcement to be applied to its tables. */
 const recordedWithinMs = 1_000
 const pollIntervalMs = 20
 
@@ -52,6 +52,7 @@ function isInQuorum({ self, voters }: StopQuorumView): boolean {
 /** Returns at once if no other process is busy. Never rejects. */
 export async function keepQuorum(deps: QuorumDeps): Promise<void> {
   const { manager, clock, untilMs } = deps
+  // Processes cannot announce a stop in a cluster whose feature level is too low.
   if (!hasHandBack(manager.store.view())) return
   const recordedByMs = clock.now() + recordedWithinMs
   while (clock.now() < untilMs) {

@@ -1,4 +1,7 @@
-/** The parts of `peer.leave()` that an ordinary stop lacks. */
+/**
+ * The steps that `peer.leave()` adds to an ordinary stop: checking that the cluster keeps its quorum without this node, and
+ * removing the node's record.
+ */
 
 import type { Clock } from '../../base/clock.js'
 import { isOneOf, messageOf, SkeinError } from '../../base/errors.js'

@@ -1,4 +1,7 @@
-/** Ends what an earlier start has kept running, for a peer that learns during its start that its node was removed. */
+/**
+ * Stops the containers and proxies left running by the previous peer process, when a starting peer learns that its node was
+ * removed from the cluster.
+ */
 
 import { messageOf } from '../../base/errors.js'
 import { invokeCallback, notifyListener } from '../../base/user-code.js'
@@ -6,7 +9,10 @@ import { driverDirOf } from '../../runtime/drivers/driver-dir.js'
 import { persistentProxiesOf } from '../../runtime/ingress/index.js'
 import type { PeerState } from '../wiring/peer-state.js'
 
-/** A driver that recovers no task removes all that it finds of its node. An agent has done so itself. Never rejects. */
+/**
+ * Calling a driver's `recover` with no tasks makes it remove everything that belongs to this node. If the agent was started, it
+ * has already done that. Never rejects.
+ */
 export async function stopLeftoverTasks({ agent, dir, stored, options: { drivers, logger } }: PeerState): Promise<void> {
   if (dir === undefined || stored === undefined) return
   try {

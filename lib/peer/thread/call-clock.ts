@@ -1,12 +1,16 @@
 /**
- * The clock for the time limits of the app's calls. It stands still during a block, because the app can then neither send a call
- * nor take its response. Leases, schedules and the time limits of work must never use it.
+ * The clock for the timeouts of the app's calls when skein runs in a worker thread. It pauses while the app's event loop is
+ * blocked, because the app can then neither send a call nor receive its response. Leases, schedules and the time limits of work
+ * must never use it.
  */
 import { whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 
 const tickMs = 100
-/** A block counts as this long. A call of several round trips may meet a block in each, and a lock allows 2 s for all. */
+/**
+ * The clock advances at most this much while the event loop is blocked. A call with several round trips may be blocked during
+ * each, and a lock allows 2 s in total.
+ */
 const blockMs = 150
 
 /** @param ended From then on the clock sets no timer of its own, and counts all time. */

@@ -1,4 +1,7 @@
-/** Calls in both directions between the app and its thread. The calls and answers of one moment travel as one message. */
+/**
+ * Two-way RPC over a MessagePort between the app and the worker thread that runs skein (`thread: true`). Calls and responses are
+ * batched into one message until the next microtask.
+ */
 
 import type { MessagePort } from 'node:worker_threads'
 import { whenAborted } from '../../base/async/abort.js'
@@ -16,7 +19,7 @@ type Message =
   | readonly [type: 'call', id: number, argument: unknown, method: string, signal: SignalState]
   | readonly [type: 'resolve' | 'reject' | 'abort', id: number, value: unknown]
 
-/** A burst travels in several messages, so the other side can begin while this side still sends. */
+/** A larger burst is split into several messages, so that the other side can start while this side is still sending. */
 const batchMax = 256
 
 export class ThreadChannel<Own, Other extends Methods<Other>> {

@@ -1,4 +1,4 @@
-/** Notices an app whose event loop no longer turns. */
+/** Runs in skein's worker thread (`thread: true`), and detects that the app's event loop has been blocked for `hangMs`. */
 import type { Clock } from '../../base/clock.js'
 
 interface HangDeps {
@@ -6,7 +6,10 @@ interface HangDeps {
   readonly hangMs: number
   /** Resolves in a turn of the app's event loop. */
   ping(): Promise<void>
-  /** Changes while the loop turns. The response to a ping can wait behind two blocks in a row. */
+  /**
+   * A counter that the app increments while its event loop runs. Pings alone are not enough, because one response can be delayed
+   * by two separate blocking operations.
+   */
   ticks(): number
   /** A hang is reported again after each `hangMs`. */
   changed(state: 'hangs' | 'runs'): void
@@ -14,7 +17,7 @@ interface HangDeps {
 
 export function watchHangs({ clock, hangMs, ping, ticks, changed }: HangDeps): void {
   const everyMs = Math.min(hangMs / 10, 1_000)
-  // Ticks are counted, so a pause of the whole process does not count against the app.
+  // Count timer intervals instead of elapsed time, so that a pause of the whole process is not taken for a hang.
   const ticksMax = Math.ceil(hangMs / everyMs)
   let [unanswered, seen] = [0, ticks()]
   clock.every(everyMs, () => {

@@ -1,4 +1,8 @@
-/** Within the thread: serves the app's calls, streams and leases, for a peer or a client. */
+/**
+ * The worker thread's side of `thread: true`, for a peer or a client. It runs the app's calls and streams, and renews the leases
+ * behind its locks and duties even while the app's event loop is blocked. If the app stays blocked for `hangMs`, it gives the
+ * leases up.
+ */
 import { setMaxListeners } from 'node:events'
 import { writeSync } from 'node:fs'
 import { SharedIntervals } from '../../base/async/shared-intervals.js'
@@ -15,7 +19,7 @@ import { ThreadOutbox } from './outbox.js'
 import { type AppCalls, sharedCells, type ThreadCalls, type ThreadData, type UrgentMessage } from './protocol.js'
 import { packError, packThreadValue } from './values.js'
 
-/** How far a stream runs ahead of its reader. Beyond that, its source treats the app as any slow reader. */
+/** How much of a stream is sent before waiting for the app to read it. Backpressure then reaches the stream's source. */
 const aheadMax = { items: 256, bytes: 1024 * 1024 }
 
 export class ThreadHost {
@@ -47,7 +51,8 @@ export class ThreadHost {
     const { ports, hangMs, cells } = this.#data
     let cause: unknown
     process.on('uncaughtExceptionMonitor', (error) => (cause = error))
-    // A blocked app gets no event of its worker.
+    // A blocked app does not receive the Worker's `exit` event, so report the exit on the urgent port and wake any synchronous
+    // call.
     process.on('exit', (code) => {
       this.urgent({ type: 'died', cause: packError(cause ?? `exit code ${code}`) })
       this.count('responses')
@@ -87,10 +92,12 @@ export class ThreadHost {
     }
   }
 
+  /** Posts to the port that the app can also read synchronously, while its event loop is blocked. */
   urgent(message: UrgentMessage): void {
     this.#data.ports.urgent.postMessage(packThreadValue(message))
   }
 
+  /** Increments a counter in shared memory, and wakes the app if it is waiting on it. */
   count(what: Exclude<keyof typeof sharedCells, 'beatMs'>): void {
     Atomics.add(this.#data.cells, sharedCells[what], 1)
     Atomics.notify(this.#data.cells, sharedCells[what])
@@ -129,6 +136,7 @@ export class ThreadHost {
     for (const lease of this.leases.values()) void lease.close(leaseLost(reason, lease.ttlMs))
   }
 
+  /** Writes a heartbeat to shared memory, from which the app can tell that this thread is alive. */
   #beat(): void {
     Atomics.store(this.#data.cells, sharedCells.beatMs, systemClock.now())
   }

@@ -1,4 +1,7 @@
-/** Within the thread: runs the peer, and serves its members to `threaded-peer`. */
+/**
+ * Runs the real peer inside the worker thread (`thread: true`), and serves its methods, properties and events to the stand-in
+ * that the app holds (`threaded-peer.ts`). The app "hangs" once its event loop has been blocked for `hangMs`.
+ */
 import { deferred } from '../../base/async/deferred.js'
 import type { LeaseHolders } from '../client/app-side.js'
 import type { ApiDeps } from '../client/namespace-apis.js'
@@ -9,10 +12,13 @@ import type { FirstArgument } from './channel.js'
 import type { ThreadHost } from './host.js'
 import type { PeerProperties, PeerReadings, ThreadCalls } from './protocol.js'
 
-/** `stall` is measured in the app. */
+/** The events that are forwarded to the app. `stall` is measured in the app's own thread. */
 const forwarded = { leader: 0, role: 0, member: 0 } satisfies Record<Exclude<keyof PeerEvents, 'stall'>, 0>
 
-/** A hung app's peer that is elected leads this long. With less, a cluster whose apps all hang would do little but elect. */
+/**
+ * If this peer is elected while its app hangs, it hands leadership over after this long. With less, a cluster whose apps all hang
+ * would do little but hold elections.
+ */
 const hungLeadMs = 5_000
 
 export class HostedPeer implements RemoteApp, LeaseHolders {
@@ -75,7 +81,7 @@ export class HostedPeer implements RemoteApp, LeaseHolders {
     host.loseLeases('the peer has stopped')
   }
 
-  /** No other peer runs leader work while this peer leads. */
+  /** A hung app cannot run its `onLeader` work, and no other peer will while this one leads. */
   #handOverIfHung(): void {
     if (this.#host.hangReason !== undefined) void this.#state?.usableManager?.handOver()
   }

@@ -1,4 +1,7 @@
-/** The log lines and events that wait for the app. One batch is under way at a time, so a blocked app costs bounded memory. */
+/**
+ * Queues the log lines and events that skein's worker thread sends to the app. The queue is bounded and only one batch is in
+ * flight, so memory stays bounded while the app's event loop is blocked.
+ */
 import { BoundedQueue } from '../../base/async/bounded-queue.js'
 import type { ThreadNotice } from './protocol.js'
 
@@ -8,7 +11,7 @@ const noticesMax = 10_000
 const backlogMax = { debug: 1_000, info: 1_000, warn: 2_000, error: 3_000 }
 
 export class ThreadOutbox {
-  /** Resolves when nothing waits. */
+  /** Resolves when the queue has been delivered. Undefined while nothing is being sent. */
   sent: Promise<void> | undefined
   readonly #waiting = new BoundedQueue<ThreadNotice>(noticesMax, 'drop-oldest')
   readonly #send: (notices: readonly ThreadNotice[]) => Promise<void>

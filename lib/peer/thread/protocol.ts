@@ -1,4 +1,7 @@
-/** What the app and its thread send each other. See docs/concepts/internals/leases.md. */
+/**
+ * The messages, RPC methods and shared memory between the app and the worker thread that runs skein (`thread: true`). See
+ * docs/concepts/internals/leases.md.
+ */
 import type { MessagePort } from 'node:worker_threads'
 import type { Logger } from '../../base/logger.js'
 import type { HolderDeps } from '../../features/coordination/deps.js'
@@ -15,9 +18,12 @@ import type { Dashboard, Metrics, Peer, PeerEvents } from '../types.js'
 
 export interface ThreadPorts {
   readonly calls: MessagePort
-  /** Calls for whose response the app blocks. */
+  /** Synchronous calls: the app blocks until the response arrives. */
   readonly questions: MessagePort
-  /** What decides whether a signal has aborted. The app also reads this port while its event loop is blocked. */
+  /**
+   * Lease and leadership changes, which decide whether the app's AbortSignals have aborted. The app also reads this port
+   * synchronously, while its event loop is blocked.
+   */
   readonly urgent: MessagePort
 }
 
@@ -26,11 +32,15 @@ export interface ThreadData {
   readonly cells: Int32Array
   readonly hangMs: number
   readonly hasLogger: boolean
-  /** For the tasks that the peer starts. The thread itself starts without them. */
+  /** The app's NODE_OPTIONS, for the tasks that the peer starts. The thread itself starts without them. */
   readonly nodeOptions: string | undefined
 }
 
-/** Offsets in shared memory. `beatMs` is the thread's clock, cut to 32 bits. The others count responses, changes and the app's turns. */
+/**
+ * Indexes into `ThreadData.cells`, which is shared memory. `beatMs` is the time of the thread's last heartbeat, truncated to 32
+ * bits. The others count responses to synchronous calls, changes of the catalog and the endpoints, and timer ticks of the app's
+ * event loop.
+ */
 export const sharedCells = { responses: 0, beatMs: 1, catalog: 2, endpoints: 3, turns: 4 } as const
 
 /** `to` is the number that the app gave a lease, or a stream under a lease. */
@@ -54,13 +64,14 @@ export interface PeerProperties extends Pick<Peer, 'id' | 'name' | 'role' | 'add
   readonly mayLead: boolean
 }
 
-/** What a peer still answers after its thread has ended. */
+/** A snapshot of the peer's state, which the app can still read after the thread has exited. */
 export interface PeerReadings {
   readonly facts: PeerProperties
   readonly status: Status
   readonly metrics: Metrics
 }
 
+/** Options that may be functions. They cannot be sent to the thread, so the thread asks the app to run them. */
 export type AppFunction = 'join' | 'passphrase' | 'reread'
 
 interface StreamRequest {
@@ -69,6 +80,7 @@ interface StreamRequest {
   readonly params: unknown
 }
 
+/** The methods that the app calls on the thread. */
 export interface ThreadCalls
   extends Pick<Peer, 'stop' | 'leave' | 'status' | 'metrics'>,
     Pick<Dashboard, 'link'>,
@@ -104,6 +116,7 @@ export interface ThreadCalls
   watchEndpoints(request: { readonly id: number; readonly filter: EndpointFilter }, signal: AbortSignal): Promise<void>
 }
 
+/** The methods that the thread calls on the app. */
 export interface AppCalls {
   ping(): void
   notices(notices: readonly ThreadNotice[]): void

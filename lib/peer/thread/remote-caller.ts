@@ -1,4 +1,4 @@
-/** The app's calls and streams, passed to its thread. */
+/** Runs in the app with `thread: true`, and forwards its control API calls and streams to the worker thread that runs skein. */
 import { whenAborted } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { systemClock, systemRandom } from '../../base/system.js'
@@ -46,7 +46,8 @@ export class RemoteCaller implements ControlCaller {
   readonly stream: ControlCaller['stream'] = (method, params, signal, head) =>
     this.read(signal, (id, over) => {
       const ended = this.#thread.channel.call('stream', { id, verb: method, params, head }, over)
-      // A watch ends with its peer. A backup that is cut short must fail.
+      // A resumable stream, such as a watch, ends normally when the peer stops. Any other, such as a backup, must fail if it is
+      // cut short.
       return traitsOf(method).cursor?.(params) === undefined ? ended : this.unlessStopped(ended)
     })
 
@@ -56,7 +57,10 @@ export class RemoteCaller implements ControlCaller {
     })
   }
 
-  /** Yields what `Host.pump` sends. @param open Settles as the stream ends. */
+  /**
+   * Yields the items that `ThreadHost.pump` sends from the thread.
+   * @param open Starts the stream, and settles when it ends.
+   */
   async *read<Item>(
     signal: AbortSignal | undefined,
     open: (id: number, signal: AbortSignal) => Promise<void>,

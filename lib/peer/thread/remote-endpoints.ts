@@ -1,4 +1,7 @@
-/** `peer.endpoints` with a thread. The app keeps its own connections, and asks for the routes again when they have changed. */
+/**
+ * Implements `peer.endpoints` in the app when the peer runs in a worker thread. The app makes its own connections to services. It
+ * caches the routes and endpoints, and fetches them again when a counter in shared memory shows a change.
+ */
 import { whenAborted } from '../../base/async/abort.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import type { Endpoint, Endpoints } from '../../protocol/contract/networks.js'
@@ -8,7 +11,7 @@ import { sharedCells } from './protocol.js'
 import type { RemoteCaller } from './remote-caller.js'
 import type { ThreadHandle } from './thread.js'
 
-/** The agent asks for every host that the app calls, so the names need a bound. */
+/** The limit on cached endpoint lists. It is needed because the HTTP agent looks up every host name that the app calls. */
 const listedMax = 1_000
 
 export function remoteEndpoints(thread: ThreadHandle, caller: RemoteCaller, clients: ServiceClients): Endpoints {

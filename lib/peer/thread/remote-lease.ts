@@ -1,4 +1,7 @@
-/** The app's view of a lease that its thread renews. Both threads read the same monotonic clock. */
+/**
+ * The app's view of a lease that skein's worker thread renews (`thread: true`). A lease is the time-limited claim under which a
+ * process holds locks and duties. Both threads read the same monotonic clock, so the app can check the expiry itself.
+ */
 import { whenAborted } from '../../base/async/abort.js'
 import { messageOf } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
@@ -54,6 +57,7 @@ export class RemoteLease implements LeaseRenewal {
     this.#watchExpiry()
   }
 
+  /** Also works while the app blocks its event loop, because `catchUp` reads the thread's messages synchronously. */
   isLive(): boolean {
     this.#thread.catchUp()
     if (this.signal.aborted) return false

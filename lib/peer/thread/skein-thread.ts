@@ -1,4 +1,4 @@
-/** The entry of the thread in which a peer or client runs. */
+/** The entry point of the worker thread in which a peer or client runs with `thread: true`. */
 import { workerData } from 'node:worker_threads'
 import { settlesWithin } from '../../base/pause.js'
 import { systemClock } from '../../base/system.js'
@@ -6,7 +6,7 @@ import { clientParts } from '../client/connect.js'
 import { ThreadHost } from './host.js'
 import type { ThreadData } from './protocol.js'
 
-/** A blocked app must not keep its client from the next manager. The link then uses the last URL. */
+/** How long to wait for a blocked app before reconnecting with the last known URL, so that the app cannot hold up a failover. */
 const rereadMs = 200
 
 export function serve(): void {
@@ -30,6 +30,10 @@ export function serve(): void {
   })
 }
 
+/**
+ * Returns a function that runs the app's `reread` callback to get a fresh connection URL. It waits for as long as the app
+ * responds to pings.
+ */
 function rereader({ channel }: ThreadHost): () => Promise<string> {
   let pending: Promise<string | undefined> | undefined
   let pinged: Promise<void> | undefined

@@ -1,4 +1,4 @@
-/** Starts the worker thread, apart from the app's flags. */
+/** Starts the worker thread in which skein runs with `thread: true`. The thread inherits only a few of the app's Node flags. */
 import { existsSync } from 'node:fs'
 import { MessageChannel, Worker } from 'node:worker_threads'
 import { messageOf, SkeinError } from '../../base/errors.js'
@@ -22,7 +22,8 @@ export function spawnThread(data: Omit<ThreadData, 'ports' | 'nodeOptions'>): {
     const worker = new Worker(program, {
       eval: true,
       name: 'skein',
-      // Node misses that a socket closes a task's pipe. It would close that number again at the end, when the app may own it.
+      // Node does not notice when a socket closes a task's pipe. At the thread's exit it would close that file descriptor again,
+      // although the app may have reused the number.
       trackUnmanagedFds: false,
       // Yarn's Plug'n'Play finds packages only through its preloads.
       env: process.versions.pnp === undefined ? env : { ...process.env },

@@ -1,4 +1,8 @@
-/** The app's handle of its thread: calls, synchronous questions, urgent messages, and the thread's end. */
+/**
+ * The app's handle on the worker thread that runs skein (`thread: true`). It uses three ports: one for asynchronous calls, one
+ * for synchronous calls ("questions"), and one for urgent lease and leadership messages, which the app can read without yielding
+ * to its event loop.
+ */
 
 import { setMaxListeners } from 'node:events'
 import { receiveMessageOnPort, type Worker } from 'node:worker_threads'
@@ -20,7 +24,7 @@ import {
 import { spawnThread, threadDied } from './spawn.js'
 import { packThreadValue, unpackThreadValue } from './values.js'
 
-/** A silent thread blocks the app for this long at most. With less, a thread that is only busy would lose its leases. */
+/** The longest that an unresponsive thread can block the app. With less, a thread that is only busy would lose its leases. */
 export const responseMsMax = 10_000
 /** The wait is counted in slices, so that a pause of the whole process does not use it up. */
 const sliceMs = 20
@@ -40,7 +44,7 @@ export class ThreadHandle {
   readonly #ended = new AbortController()
   #lastId = 0
   #questions = 0
-  /** How long the app has waited for the open question. */
+  /** How long the app has waited for the pending synchronous call. */
   #waitedMs = 0
 
   /** @throws {SkeinError} ERR_SKEIN_MODULE_MISSING, ERR_SKEIN_THREAD_FAILED */
@@ -64,8 +68,8 @@ export class ThreadHandle {
   }
 
   /**
-   * Leases and deadlines cross as readings of the monotonic clock. Bun starts that clock anew in each thread, so the app would
-   * see its leases expire early, or at once.
+   * Checks that both threads share the monotonic clock, because lease expiries and deadlines are sent as its readings. Bun
+   * restarts that clock in each thread, so the app would see its leases expire early, or at once.
    * @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_THREAD_FAILED
    */
   async requireSharedClock(): Promise<void> {
@@ -88,7 +92,7 @@ export class ThreadHandle {
     throw this.ended.reason ?? new SkeinError('ERR_SKEIN_THREAD_FAILED', "skein's thread does not respond", { what: 'silent' })
   }
 
-  /** Like `callSync`, but undefined if the thread has ended or is silent. */
+  /** Like `callSync`, but returns undefined if the thread has exited or does not respond in time. */
   tryCallSync<M extends keyof ThreadCalls>(method: M, argument?: FirstArgument<ThreadCalls[M]>, withinMs = responseMsMax) {
     const port = this.#ports.questions
     if (this.ended.aborted || !this.#awaitResponse(withinMs)) return undefined
@@ -103,7 +107,7 @@ export class ThreadHandle {
     return undefined
   }
 
-  /** True once no question is open. */
+  /** Blocks until no synchronous call is pending. Returns false on timeout. */
   #awaitResponse(withinMs: number): boolean {
     for (const limitMs = Math.min(this.#waitedMs + withinMs, responseMsMax); ; this.#waitedMs += sliceMs) {
       const responseCount = Atomics.load(this.cells, sharedCells.responses)
@@ -115,7 +119,7 @@ export class ThreadHandle {
     return true
   }
 
-  /** Takes the urgent messages that wait, without a turn of the event loop. */
+  /** Processes the queued urgent messages synchronously. */
   catchUp(): void {
     while (!this.ended.aborted) {
       const received = receiveMessageOnPort(this.#ports.urgent)
@@ -125,8 +129,8 @@ export class ThreadHandle {
   }
 
   /**
-   * A thread that runs out of memory closes its ports silently, and the leader ends its leases after `deathGraceMs`. So once
-   * its beat is late, only a response proves that it runs.
+   * Whether the thread is still running. One that runs out of memory closes its ports without notice, and the leader ends its
+   * leases after `deathGraceMs`. So if its heartbeat in shared memory is late, it must respond to a ping.
    */
   provesAlive(untilMs: number): boolean {
     const nowMs = systemClock.now()

@@ -1,4 +1,7 @@
-/** `connect` with `thread: true`, on the app's side. */
+/**
+ * Implements `connect` with `thread: true`. The connections and lease renewals run in a worker thread. The returned client stays
+ * in the app's thread with the app's handlers, and forwards its calls.
+ */
 import { whenAborted } from '../../base/async/abort.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import { AppSide } from '../client/app-side.js'
@@ -24,7 +27,7 @@ export async function connectInThread(url: string, o: ClientOptions, hangMs: num
     await thread.close()
   }
   whenAborted(o.signal, stop)
-  // In a microtask, so that the signals abort with the loss of their lease.
+  // Stop in a microtask, so that the app's signals abort first, with the lost lease as their reason.
   whenAborted(thread.ended, () => void Promise.resolve().then(stop))
   return app.asClient(stop)
 }

@@ -1,4 +1,7 @@
-/** `createPeer` with `thread: true`, on the app's side. */
+/**
+ * Implements `createPeer` with `thread: true`. The real peer runs in a worker thread, so it keeps working while the app blocks
+ * its event loop. The app gets a `ThreadedPeer`, which forwards calls to that thread and runs the app's handlers locally.
+ */
 import { hostname } from 'node:os'
 import { whenAborted } from '../../base/async/abort.js'
 import { awaitHostStop } from '../../base/async/handler-group.js'
@@ -143,7 +146,7 @@ class ThreadedPeer extends ClusterAccessors implements Peer {
     if (this.#busySinceMs === undefined) void this.#awaitProperties()
     const isOverdue = systemClock.now() - (this.#busySinceMs ?? 0) > responseMsMax
     if (!thread.ended.aborted && !isOverdue) return this.#last.facts
-    // The response may only have been held up by a block of the app.
+    // Try once more: the response may only have been delayed because the app's own event loop was blocked.
     const down = { ...this.#last.facts, leading: false, isReady: false, isLive: false, mayLead: false }
     return thread.tryCallSync('facts', undefined, propertiesTimeoutMs)?.value ?? down
   }
@@ -175,7 +178,10 @@ class ThreadedPeer extends ClusterAccessors implements Peer {
     return this.#read('metrics')
   }
 
-  /** A thread that has died left no last readings, and those of its start would report a healthy peer. */
+  /**
+   * After a clean stop, returns the final snapshot. After a crash it throws, because the only snapshot is from the start and
+   * would show a healthy peer.
+   */
   #read<What extends 'status' | 'metrics'>(what: What): PeerReadings[What] {
     const { ended, failure } = this.#thread
     return ended.aborted && failure === undefined ? this.#last[what] : (this.#thread.callSync(what) as PeerReadings[What])

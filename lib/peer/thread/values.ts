@@ -1,6 +1,6 @@
 /**
- * Prepares values for a port. Structured cloning alone turns a Buffer into a Uint8Array, copies the whole pool behind it, and drops
- * an error's code. In a packed value, each array begins with a tag.
+ * Serialises values for the MessagePort between the app and skein's worker thread. Structured cloning alone turns a Buffer into a
+ * Uint8Array, copies the whole pool behind it, and drops an error's code. In a packed value, each array begins with a type tag.
  */
 import { types } from 'node:util'
 import { type ErrorCode, isError, messageOf, SkeinError } from '../../base/errors.js'
@@ -11,7 +11,7 @@ export interface ByteCounter {
 
 type Fields = Record<string, unknown>
 
-/** Only a cycle is deeper. */
+/** A value nested deeper than this is assumed to contain a cycle. */
 const depthMax = 100
 const errorClasses: Readonly<Record<string, ErrorConstructor>> = { TypeError, RangeError, SyntaxError }
 
@@ -30,7 +30,7 @@ export function packThreadValue(value: unknown, counter: ByteCounter = { bytes: 
   if (Array.isArray(value)) return ['array', value.map(inner)]
   if (types.isUint8Array(value)) {
     counter.bytes += value.length
-    // A string crosses much faster than a buffer of its own.
+    // A string is transferred much faster than a separate buffer.
     const text = Buffer.from(value.buffer, value.byteOffset, value.length).toString('latin1')
     return [Buffer.isBuffer(value) ? 'buffer' : 'bytes', text]
   }
@@ -43,7 +43,7 @@ export function packThreadValue(value: unknown, counter: ByteCounter = { bytes: 
   return ['error', inner(Object.assign({}, value, { name, message, stack, cause }))]
 }
 
-/** Never throws. Of an error with a cycle, as HTTP clients throw them, only the message crosses. */
+/** Never throws. If the error contains a cycle, as those of HTTP clients do, only its message is sent. */
 export function packError(error: unknown): unknown {
   try {
     return packThreadValue(error)

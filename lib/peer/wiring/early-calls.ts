@@ -54,7 +54,7 @@ async function earlyCall(
   }
 }
 
-/** A client then tries its other addresses. */
+/** Rejects with ERR_SKEIN_NOT_LEADER, which makes a client try its other addresses. */
 function rejectEarly(): Promise<never> {
   const message = 'this manager is still starting; try again in a moment, or ask another manager'
   return Promise.reject(new SkeinError('ERR_SKEIN_NOT_LEADER', message, { leader: undefined }))
@@ -75,7 +75,10 @@ async function* earlyStream(run: Run, context: Context, opened: AbortSignal): As
   if (unanswered.signal.aborted) yield* run(context) as AsyncIterable<unknown>
 }
 
-/** Another manager's call is not relayed. Two starting managers would pass it back and forth without pause. */
+/**
+ * Delays another manager's call until this manager has opened. If it were relayed, two starting managers would pass it back and
+ * forth without pause.
+ */
 async function heldBack({ identity }: Context, opened: AbortSignal): Promise<void> {
   if (identity.role === 'manager' && !opened.aborted) await once(opened, 'abort')
 }

@@ -1,4 +1,8 @@
-/** Start-up steps that establish who a peer is and which cluster it belongs to. */
+/**
+ * Start-up steps that load a peer's identity and keys, join or bootstrap its cluster, and keep its certificate valid.
+ * `plan.invitation` is the join string of a peer that has yet to join. `plan.doubtful` is a restarting peer's join token whose
+ * root CA its directory does not know.
+ */
 
 import { isSkeinError, type SkeinError } from '../../base/errors.js'
 import { isProduction, systemLookup, systemRandom } from '../../base/system.js'
@@ -51,7 +55,7 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   peer.plan = { invitation: plan.invitation, doubtful: plan.doubtful }
 }
 
-/** A directory remembers its cluster, so a deliberate single instance sees this only at its first start. */
+/** The cluster is stored in `dir`, so a deliberate single instance with a directory gets this warning only at its first start. */
 function warnOfLoneBootstrap({ dir, labels, logger }: PeerState['options']): void {
   if (dir === undefined && acceptsMemory({ labels })) return
   const alone =
@@ -111,7 +115,8 @@ export async function startJoinWatch(peer: PeerState): Promise<void> {
   }
   if (peer.plan?.doubtful !== undefined) void warnOfIgnoredJoin(deps)
   const probed = new Promise<void>((resolve) => void watchForDuplicates(deps, resolve).then(resolve))
-  // This directory was probably copied into an image. One passed readiness check would let the deploy continue.
+  // This directory was probably copied into an image. Wait for the first search for duplicates, because one passed readiness
+  // check would let the deploy continue.
   if (peer.plan?.doubtful !== undefined && peer.known().standalone === true) await probed
 }
 

@@ -66,7 +66,10 @@ export async function startLinks(peer: PeerState, gate: ApiGate): Promise<void> 
   })
 }
 
-/** Lets identical founders on several hosts start with only a join string. Later starts keep the stored address. */
+/**
+ * For a bootstrap without `listen`, finds this host's address in the join string, so that all initial managers can have the same
+ * options. Later starts keep the stored address.
+ */
 async function founderAddress({ options, plan, seeds }: PeerState): Promise<string | undefined> {
   if (options.expect === undefined || options.listen !== undefined || plan?.invitation?.token.seed === undefined) return undefined
   return namedAddress((await seeds?.list()) ?? [], hostAddresses())
@@ -91,6 +94,7 @@ async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
   return await openPool(listen, role, host, options)
 }
 
+/** Decides whether a node or an access key may open a link to this peer. Returns the error if it may not. */
 function admit(peer: PeerState, identity: Identity, version: number, remote: string): SkeinError | undefined {
   if (identity.role === 'key') {
     // A starting manager may not have applied the key's record yet.
@@ -194,7 +198,10 @@ export async function startMembership(peer: PeerState): Promise<void> {
   peer.theGossip().endpoints.announcements.follow(node, membership, peer.stopping.signal)
 }
 
-/** The proxy asks again after a call that has failed. A longer deadline delays that when the leader has died. */
+/**
+ * The timeout of the call that wakes a service scaled to zero. The proxy retries a failed call, and a longer timeout would delay
+ * that when the leader has died.
+ */
 const wakeMs = 2_000
 
 export async function startIngress(peer: PeerState, caller: ControlCaller, keepsContainers: () => boolean): Promise<void> {

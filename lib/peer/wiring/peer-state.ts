@@ -43,6 +43,7 @@ export class PeerState {
   /** For the parts whose periodic checks may share a timer. */
   readonly chores: Clock
   readonly recentLog: RecentLog
+  /** Tests with a plain TCP connection whether an address accepts connections. */
   readonly triage: TcpTriage
   readonly stopping = new AbortController()
   /** Aborts once the start has opened the manager, if this peer is one. */
@@ -58,8 +59,9 @@ export class PeerState {
   stored: StoredIdentity | undefined
   plan: Pick<StartupPlan, 'invitation' | 'doubtful'> | undefined
   token: JoinToken | undefined
+  /** Resolves the addresses in the join string. */
   seeds: SeedResolver | undefined
-  /** See `AddressWorld.awaited`. */
+  /** The previously advertised address, if this host did not have it at startup. */
   awaitedAddress: string | undefined
   rediscovery: ManagerRediscovery | undefined
   directory: OwnDirectory | undefined
@@ -76,6 +78,7 @@ export class PeerState {
   finder: SessionFinder | undefined
   datagrams: DatagramLane | undefined
   membership: PeerMembership | undefined
+  /** When the leader first registered this node. Undefined until then. */
   usableSinceMs: number | undefined
   eventSources: EventSources | undefined
 
@@ -125,6 +128,7 @@ export class PeerState {
     return this.roles?.part?.isUsable === true ? this.manager : undefined
   }
 
+  /** This peer's current identity: its node id, name, role, address and cluster. */
   known(): StoredIdentity {
     return this.identity.now
   }

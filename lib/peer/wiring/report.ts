@@ -1,4 +1,7 @@
-/** Both ends of `agent.report`, by which a manager fetches a peer's part of a bug report. */
+/**
+ * Builds and fetches a peer's part of a bug report: process details, Raft metrics and recent log lines. A manager collects it
+ * from each node with the `agent.report` RPC.
+ */
 
 import { processInfo } from '../../features/problems/report/process-info.js'
 import { noLinkTo } from '../../overlay/transport/index.js'
@@ -14,7 +17,7 @@ export function ownReport(peer: PeerState): PeerReport {
   return { name: peer.known().name, process: processInfo(), raft: Object.fromEntries(metrics), log: peer.recentLog.entries() }
 }
 
-/** A worker has links to some managers only, so the others dial it. */
+/** A worker is linked to only some of the managers, so any other opens a temporary link to it. */
 export async function fetchPeerReport(peer: PeerState, node: string, address: string): Promise<PeerReport> {
   if (node === peer.id) return ownReport(peer)
   const open = peer.thePool().link(node)

@@ -1,4 +1,7 @@
-/** Start-up steps for a peer's work: the manager, if it is one, and the agent. */
+/**
+ * Start-up steps that create a peer's manager, if it has that role, and its agent, which runs the tasks that the leader assigns
+ * to this node.
+ */
 
 import { join } from 'node:path'
 import { deferred } from '../../base/async/deferred.js'
@@ -85,13 +88,17 @@ export async function startRoles(peer: PeerState, holders: LeaseHolders, events:
   peer.rolesBegun.abort()
 }
 
+/** Records that this manager now has a Raft log, and drops the data that it needed for bootstrapping. */
 async function tookPart(peer: PeerState): Promise<void> {
   const { founding: _, ...rest } = peer.known()
   await peer.identity.keep({ ...rest, hasLog: true })
   await peer.ownKeys().founded()
 }
 
-/** A deploy stops the next old instance as soon as this one is ready. */
+/**
+ * Delays a manager's start until its status as a voter has settled, because a rolling deploy stops the next old instance as soon
+ * as this one is ready.
+ */
 export async function awaitVote({ manager, plan, stopping }: PeerState): Promise<void> {
   await manager?.vote.settled(plan?.invitation !== undefined, stopping.signal)
 }
@@ -104,7 +111,10 @@ export function settleRole(peer: PeerState): void {
   peer.eventSources?.roleMayHaveChanged()
 }
 
-/** A manager without a quorum can already serve stale reads and explain why it refuses writes. */
+/**
+ * Writes the control file, through which local CLI commands connect, before a leader is known. A manager without a quorum can
+ * already serve stale reads and explain why it refuses writes.
+ */
 export async function startControlFileEarly(peer: PeerState): Promise<void> {
   if (peer.manager?.store.view().cluster !== undefined) await peer.keyWork?.startControlFile()
 }

@@ -1,4 +1,7 @@
-/** Connects routed networks to the peer's keys, its Docker driver and the leader. */
+/**
+ * Start-up step for routed networks, which connect containers on different hosts through WireGuard. It gives them the peer's
+ * WireGuard key, the Docker driver's view of the local networks, and a way to report to the leader.
+ */
 
 import { isSkeinError } from '../../base/errors.js'
 import { parseHostPort } from '../../base/host-port.js'
@@ -7,7 +10,7 @@ import type { ControlCaller } from '../../protocol/contract/control.js'
 import { RoutedNetworks } from '../../runtime/routed/index.js'
 import type { PeerState } from './peer-state.js'
 
-/** WireGuard takes the port after the peer's own. A worker that only dials out has none, and counts from the usual port. */
+/** WireGuard prefers the peer's port plus one. A worker that does not listen uses this port as the base. */
 const usualPeerPort = 7470
 const reportWithinMs = 5_000
 
@@ -28,7 +31,8 @@ export async function startRoutedNetworks(peer: PeerState, caller: ControlCaller
   peer.routed = routed
   peer.thePool().observe((event) => {
     if (event.type !== 'missed' || !isSkeinError(event.error, 'ERR_SKEIN_ALREADY_EXISTS')) return
-    // A manager that the copy has reached first refuses the original too. The process with the session is the node.
+    // If a clone of this node reached a manager first, that manager rejects the original too. So only a process without a session
+    // counts as the duplicate.
     if (event.error.detail.name === peer.id && peer.agent?.session === undefined) routed.rejectedAsDuplicate()
   })
   await routed.start()

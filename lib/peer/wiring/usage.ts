@@ -1,4 +1,7 @@
-/** Connects the measuring of usage to the agent, the proxies, gossip and the manager. */
+/**
+ * Wires up usage metrics. Each node measures its tasks and its proxy's traffic, and publishes the results by gossip. A manager
+ * reads them there, and can query a node directly.
+ */
 
 import type { UsageSources } from '../../features/usage/usage-watch.js'
 import type { Agent } from '../../runtime/agent/index.js'
