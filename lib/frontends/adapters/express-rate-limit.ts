@@ -28,7 +28,7 @@ interface Limiter {
   readonly counts: HitCounts
 }
 
-/** The first window of each prefix that a store of a peer or client uses. */
+/** For each cluster client, the `windowMs` with which each prefix was first used. */
 const prefixesInUse = new WeakMap<object, Map<string, number>>()
 
 /**
@@ -89,7 +89,10 @@ export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitS
   return store
 }
 
-/** The lowest count with which every limiter that is over its limit refuses. A higher one would make others refuse too. */
+/**
+ * Combines the counts of limiters that share a store. Returns the lowest count at which every exceeded limiter rejects the
+ * request, since a higher one would make others reject it too.
+ */
 function resultFor(limiters: readonly Limiter[], all: readonly (Hits | undefined)[]): Hits | undefined {
   let result = all.filter((hits) => hits !== undefined).sort((a, b) => a.totalHits - b.totalHits)[0]
   for (const [at, { limit }] of limiters.entries()) {
@@ -101,7 +104,10 @@ function resultFor(limiters: readonly Limiter[], all: readonly (Hits | undefined
   return result
 }
 
-/** Two windows cannot share a count, because it would end with the shorter one. */
+/**
+ * Returns the store's key prefix. A different window length gets its own, because a shared counter would expire with the shorter
+ * window.
+ */
 function claimPrefix(kv: object, input: string | undefined, limit: number, windowMs: number): string {
   const prefix = input ?? `rate-limit/${limit}-in-${windowMs}/`
   const windows = prefixesInUse.get(kv) ?? new Map<string, number>()

@@ -100,7 +100,10 @@ class SkeinSessionStore extends expressSession.Store {
     callBack(() => this.#sessions.clear(), callback)
   }
 
-  /** Keeps the stored data, which another request may have changed. Most requests end here without a call. */
+  /**
+   * Extends the expiry, and keeps the stored data, which another request may have changed. Most requests need no call to the
+   * cluster.
+   */
   async #renew(incoming: SessionRecord, known: SessionRecord | undefined): Promise<void> {
     if (known !== undefined && nextRecord(known, { ...incoming, data: known.data }) === undefined) return
     await this.#sessions.save(incoming.id, (stored) => stored && { ...incoming, data: stored.data })

@@ -48,7 +48,7 @@ export function sessionStore(cluster: Pick<Cluster, 'kv'>, options: SessionStore
         await sessions.save(id, () => incoming)
       }, callback)
     },
-    // Every request of a rolling session ends here, also if it changed nothing.
+    // Called for every request of a rolling session, even one that changed nothing.
     compareAndSet(id, generation, session, callback) {
       callBack(async () => {
         const incoming = sessions.recordOf(id, session)

@@ -1,6 +1,7 @@
 /**
- * Keeps a response from leaving while its session is being written. express-session sends the headers before it saves, and a
- * browser follows a redirect as soon as it has them.
+ * Delays an HTTP response, by corking its socket, until its session has been written to the cluster. express-session sends the
+ * headers before it saves, and a browser follows a redirect as soon as it has them, so the next request could otherwise see the
+ * old session.
  */
 
 import { type IncomingMessage, ServerResponse } from 'node:http'
@@ -81,7 +82,7 @@ function hold(response: ServerResponse & { readonly _headerSent?: boolean }, wri
 }
 
 /**
- * Sends a 503 in place of the held response, which would report a login or logout that has not happened. Only closing the
+ * Sends a 503 in place of the held response, which would report a login or logout that has not happened. Merely closing the
  * connection would make a browser repeat the request, even a POST.
  */
 function replaceHeld(socket: Socket): void {

@@ -1,4 +1,7 @@
-/** Counts each client's requests in a key that expires with the window. The stored count stops at the limit. */
+/**
+ * The counters behind the express-rate-limit store. Each HTTP client has a key in the cluster's key-value store, which expires
+ * with the window. The stored count stops at the limit, so that rejected requests cost no writes.
+ */
 
 import { systemClock } from '../../base/system.js'
 import type { KeySpace, RemainingDeadline } from './key-space.js'
@@ -28,7 +31,10 @@ export class HitCounts {
   readonly #limit: number
   readonly #windowMs: number
   readonly #batches = new Map<string, Batch>()
-  /** Requests that this process refused without a write. `skipFailedRequests` takes each back, which must cost no write either. */
+  /**
+   * Requests that this process rejected without a write. `skipFailedRequests` decrements for each, which must not cost a write
+   * either.
+   */
   readonly #rejected = new Map<string, { count: number; readonly endMs: number }>()
 
   constructor(keys: KeySpace, limit: number, windowMs: number) {
@@ -97,7 +103,7 @@ export class HitCounts {
       if (sum === by) this.#rejected.delete(key)
       for (let count = sum - by + 1; count <= sum; count++) counts.push(Math.max(1, count))
     }
-    // The count goes on in this process, so that a limit above `limitMax` is still reached.
+    // Keep counting in memory, so that a limit above `limitMax` is still reached.
     sum += this.#remember(key, size - counts.length, endMs)
     while (counts.length < size) counts.push(++sum)
     return { counts, endMs }

@@ -1,4 +1,7 @@
-/** The keys of one store of sessions or counts. */
+/**
+ * The keys under one prefix of the cluster's key-value store, as used by a session or rate-limit store. It derives safe key
+ * names, tracks deadlines, and serialises the operations on each key.
+ */
 
 import { createHash } from 'node:crypto'
 import { type Clock, clockKey } from '../../base/clock.js'
@@ -24,8 +27,8 @@ export class KeySpace {
   }
 
   /**
-   * Clients choose these texts, so any length and any character must work. Unusual text is replaced by its digest. No result has
-   * a slash after the prefix, so it cannot reach a store under a longer prefix such as `session/admin/`.
+   * The key for a session id or client identifier. The input is untrusted, so unusual or long text is replaced by its digest. No
+   * key has a slash after the prefix, so it cannot reach a store under a longer prefix such as `session/admin/`.
    */
   keyOf(input: unknown): string {
     const text = String(input)

@@ -1,4 +1,4 @@
-/** Checks the arguments that all adapters share. */
+/** Validates the arguments that the socket.io, session and rate-limit adapters share. */
 
 import { warnProcess } from '../../base/user-code.js'
 import { deadlineMsMax } from '../../protocol/contract/call.js'
@@ -38,7 +38,7 @@ function isPrefix(prefix: unknown): boolean {
   return typeof prefix === 'string' && prefix !== '' && prefix.isWellFormed() && Buffer.byteLength(prefix) <= prefixBytesMax
 }
 
-/** An adapter has no logger, and its host may swallow what it throws. */
+/** Emits a process warning, because an adapter has no logger, and the framework that calls it may swallow exceptions. */
 export function emitAdapterWarning(call: string, message: string): void {
   warnProcess(`${call}: ${message}`)
 }

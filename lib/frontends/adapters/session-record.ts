@@ -1,4 +1,4 @@
-/** How a session is stored, and when it needs a write. Pure. */
+/** The stored form of an Express or Fastify session, and the rule that skips a write if only its expiry has moved slightly. */
 
 import { isDeepStrictEqual } from 'node:util'
 import { ttlMsMax } from '../../model/apps/kv.js'
@@ -7,7 +7,7 @@ type Fields = Readonly<Record<string, unknown>>
 
 export interface SessionRecord {
   readonly id: string
-  /** In the wall time of the process that wrote the record. */
+  /** The expiry time, by the wall clock of the process that wrote the record. */
   readonly endMs: number
   readonly lifetimeMs: number
   readonly cookie: Fields | undefined
@@ -33,7 +33,7 @@ export function hasSameData(a: SessionRecord, b: SessionRecord): boolean {
   return isDeepStrictEqual(a.data, b.data)
 }
 
-/** The record that replaces `stored`, or undefined if only the end has moved, by less than a tenth of the lifetime. */
+/** The record that replaces `stored`, or undefined if only the expiry has moved, by less than a tenth of the lifetime. */
 export function nextRecord(stored: SessionRecord, incoming: SessionRecord): SessionRecord | undefined {
   // express-session derives the lifetime from two readings of the clock, so it is not compared exactly.
   const isShortened = incoming.lifetimeMs < 0.9 * stored.lifetimeMs && incoming.endMs < stored.endMs

@@ -1,4 +1,4 @@
-/** Sessions as expiring keys, for both session stores. */
+/** Stores HTTP sessions as expiring keys in the cluster's key-value store, for the Express and Fastify adapters. */
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { realTimers } from '../../base/timers.js'
@@ -34,8 +34,8 @@ export class StoredSessions {
   }
 
   /**
-   * Resolves with false if `revise` refused. Every write is conditional. So only one of several processes renews a session, and
-   * no write follows a `destroy` unseen.
+   * Resolves with false if `revise` refused. Every write is a compare-and-set, so only one of several processes renews a session,
+   * and `revise` always sees a concurrent `destroy`.
    */
   save(id: string, revise: SessionUpdater): Promise<boolean> {
     const [{ kv }, key] = [this.#keys, this.#keys.keyOf(id)]

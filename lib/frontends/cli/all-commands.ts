@@ -44,8 +44,9 @@ import type { CliDeps } from './deps.js'
 import { addCompletionCommand } from './help/completion.js'
 
 /**
- * A new command also gets a place in `help/overview`, and a line in `help/examples`.
- * @param only Declares just this command and those of its file, which saves a tenth of a short run. An unknown word declares all.
+ * Registers the CLI's commands with commander. When you add one, also list it in `help/overview` and `help/examples`.
+ * @param only Registers just this command and the others of its file, which saves a tenth of a short command's run time. An
+ * unknown name registers all.
  */
 export function addAllCommands(program: Command, deps: CliDeps, finish: (code: number) => void, only?: string): void {
   const withSession = createWithSession(deps, finish)
@@ -95,7 +96,7 @@ export function addAllCommands(program: Command, deps: CliDeps, finish: (code: n
   else acceptDockerSpellings(program)
 }
 
-/** Docker's longer names of the two most typed commands, and its spelling of a flag. */
+/** Adds Docker's aliases `list` and `remove`, and its `--detach=BOOL` syntax. */
 function acceptDockerSpellings(parent: Command): void {
   for (const group of parent.commands) {
     acceptDockerSpellings(group)
@@ -107,7 +108,10 @@ function acceptDockerSpellings(parent: Command): void {
   }
 }
 
-/** Scripts written for Swarm pass `--detach=false` to wait. commander gives a switch no value, so each spelling is a switch. */
+/**
+ * Scripts written for Swarm pass `--detach=false` to wait. commander's boolean flags take no value, so each spelling is its own
+ * hidden flag.
+ */
 function acceptDetachValues(command: Command): void {
   command.addOption(new Option('--detach=false').hideHelp())
   command.addOption(new Option('--detach=true').hideHelp().implies({ detach: true }))

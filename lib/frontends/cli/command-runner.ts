@@ -1,6 +1,9 @@
 import { Command, type ParseOptionsResult } from 'commander'
 
-/** Reads `[flags] TARGET [flags] [--] COMMAND…`. From the first word of the command on, no word is a flag of skein. */
+/**
+ * A commander command that parses `[flags] TARGET [flags] [--] COMMAND…`. Once the user's command begins, the remaining arguments
+ * are passed through, even if they look like skein's flags.
+ */
 class CommandRunner extends Command {
   override parseOptions(input: string[]): ParseOptionsResult {
     const first = super.parseOptions(input)

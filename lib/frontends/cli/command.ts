@@ -1,3 +1,7 @@
+/**
+ * What all CLI commands share: the global options, and the wrapper that gives an action its `CliSession`, which holds the
+ * connection to the cluster and the output.
+ */
 import { type Command, type Help, Option, type OptionValues } from 'commander'
 import type { CliDeps } from './deps.js'
 import type { ExitCode } from './exit-codes.js'
@@ -14,7 +18,7 @@ export function createWithSession(deps: CliDeps, finish: (code: ExitCode) => voi
     async (...callArgs: unknown[]): Promise<void> => {
       const command = callArgs.at(-1) as Command
       await using session = new CliSession(deps, allOptions(command))
-      // commander hands over the arguments as declared, then the options; `Args` is written beside that declaration.
+      // commander passes the declared arguments, the options and the command. `Args` must match that declaration.
       const args = callArgs.slice(0, -1) as unknown as Args
       finish(await session.untilStopped(work(session, ...args)))
     }

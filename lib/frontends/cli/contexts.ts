@@ -1,4 +1,7 @@
-/** The clusters that a user's machine remembers. The file holds keys, so only its owner may read it. */
+/**
+ * Reads and writes the CLI's `contexts.json`. As in Docker, a context is a cluster's credential and addresses, saved under a
+ * name. The file contains credentials, so only its owner may read it.
+ */
 import { readFileSync } from 'node:fs'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { dirname, isAbsolute, join } from 'node:path'
@@ -141,7 +144,10 @@ export function findContext({ contexts }: SavedContexts, name: string): SavedCon
   throw invalid(`there is none named ${checkContextName(name)}; skein context ls lists them, and skein context add adds one`)
 }
 
-/** The context that a command uses. A flag wins over any variable, and the variables over `context use`. */
+/**
+ * Returns the context that a command uses. Flags take precedence over environment variables, and those over `context use`.
+ * `isImplied` means that it came from `context use`.
+ */
 export function chosenContext(
   deps: EnvDeps,
   flags: { readonly connect?: string; readonly dir?: string; readonly context?: string },
@@ -151,7 +157,7 @@ export function chosenContext(
   if (flags.context === undefined && (SKEIN_CONNECT || SKEIN_DIR)) return undefined
   const [all, named] = [readContexts(deps), flags.context ?? SKEIN_CONTEXT]
   const name = named ?? all.current
-  // A job whose secret is missing must not act with whatever key the machine remembers.
+  // A CI job whose secret is missing must not fall back to a credential saved on the machine.
   if (name !== undefined && flags.context === undefined && SKEIN_CONNECT === '')
     throw invalid(`SKEIN_CONNECT is set and empty; give it a key, or unset it to use the context ${checkContextName(name)}`)
   return name === undefined ? undefined : { ...findContext(all, name), isImplied: named === undefined }

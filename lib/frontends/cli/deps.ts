@@ -1,3 +1,6 @@
+/**
+ * The CLI's injected dependencies: process I/O, signals, the clock, and the functions that connect to a cluster or start a peer.
+ */
 import type { Clock } from '../../base/clock.js'
 import type { Random } from '../../base/random.js'
 import type { PeerOptions } from '../../peer/options.js'

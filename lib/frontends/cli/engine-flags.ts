@@ -73,13 +73,13 @@ export function warnIfNoEngine(deps: CliDeps, flags: EngineFlags): void {
   deps.stdout.write('  found no Docker, so this node runs processes but no containers; --docker SOCKET names an engine\n')
 }
 
-/** `skein down` needs the socket to remove the kept containers. */
+/** Records the engine's socket in the data directory. `skein down` needs it to remove containers that were left running. */
 export async function rememberEngine(deps: CliDeps, flags: EngineFlags, dir: string): Promise<void> {
   const socket = flags.docker ?? deps.findEngine?.()
   if (typeof socket === 'string') await (await import('../../peer/offline/down.js')).recordEngine(dir, socket)
 }
 
-/** Otherwise the mistake would first show in a failover. */
+/** Warns at start-up, because a missing helper might otherwise go unnoticed until a failover makes this node pull an image. */
 function warnOfMissingHelper({ env, stderr }: CliDeps, [registry, name]: readonly [string, string]): void {
   const program = `docker-credential-${name}`
   if (!(env.PATH ?? '').split(delimiter).some((dir) => existsSync(join(dir, program))))

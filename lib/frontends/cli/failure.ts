@@ -1,3 +1,4 @@
+/** Prints the error that ended a CLI command, as text and as JSON. */
 import { reasonsByCode } from '../../base/error-advice.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { visibleJson, visibleMessage } from '../../base/text/escape-controls.js'

@@ -1,6 +1,9 @@
 /**
- * V8 counts a transfer's buffers against the heap's limit, which for a small heap is only a few megabytes away. It then collects
- * the whole heap many times a second, which doubles the cost of a byte. Only the command sets V8's flags: an app owns its process.
+ * Reduces garbage collection during large transfers. V8 counts a transfer's buffers against the heap limit, which for a small
+ * heap is only a few megabytes away. It then runs a full collection many times a second, which doubles the cost per byte. So a
+ * small heap that is collected often is allowed to grow more.
+ *
+ * Only the CLI does this: the library must not change V8's flags in an app's process.
  */
 import { constants, type NodeGCPerformanceDetail, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
@@ -8,7 +11,7 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 type Collection = PerformanceEntry & { readonly detail: NodeGCPerformanceDetail }
 
 const frequentMs = 1_000
-/** A larger heap has enough headroom by V8's own rule, and three times its size would be much memory. */
+/** A larger heap has enough headroom under V8's default rule, and tripling it would use too much memory. */
 const smallBytes = 64 * 1024 * 1024
 
 /** By how much the heap may grow until the next full collection. 0 leaves that to V8. */

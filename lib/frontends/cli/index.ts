@@ -1,8 +1,10 @@
 /**
- * cli: argv becomes calls of the public API, answers become tables or JSON.
+ * The `skein` command line. It turns arguments into calls of the public API, and prints the responses as tables or JSON.
+ *
+ * Only `main.ts` and the demo's `peer-process.ts` exit the process. Modules that are slow to load (networking, storage, YAML) are
+ * imported by the command that needs them, so that `--help` is fast.
  *
  * May import: all lower layers, docker-api, kubernetes, servers. Must never know: how a method is carried out; what lies in a data directory but `control.json`.
- * Only `main.ts` and the demo's `peer-process.ts` exit the process. What is heavy (links, disk, YAML) is imported by the command that needs it, so that `--help` is quick.
  * @module
  */
 

@@ -1,4 +1,7 @@
-/** Reads a mounted file or folder of this machine, if it is small enough for a ConfigMap. */
+/**
+ * Reads a local file or folder that a stack mounts, so that `skein stack export --kubernetes` can put it in a ConfigMap if it is
+ * small enough.
+ */
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { isProgram } from '../../base/windows.js'
@@ -6,7 +9,7 @@ import type { LocalFile } from '../kubernetes/index.js'
 
 /** A ConfigMap holds 1 MiB. */
 const bytesMax = 1_000_000
-/** Also ends a walk through links that form a circle. */
+/** This limit also stops the walk if symbolic links form a loop. */
 const entriesMax = 256
 
 /** Undefined if the path is missing, unreadable, empty or too large. */

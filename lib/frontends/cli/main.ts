@@ -2,7 +2,8 @@
 import { runCli } from './run.js'
 import { exitWith, systemCliDeps } from './system.js'
 
-// Most commands have ended by then. The import fails if an upgrade has just replaced the files.
+// Tune garbage collection only after a second, by which time most commands have exited. The import fails if an upgrade has just
+// replaced the files, which is ignored.
 setTimeout(
   () =>
     import('./heap-growth.js').then(
@@ -11,4 +12,5 @@ setTimeout(
     ),
   1_000,
 ).unref()
+// The entry point of the `skein` executable.
 await exitWith(await runCli(process.argv.slice(2), systemCliDeps()))

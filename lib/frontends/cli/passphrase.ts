@@ -1,3 +1,4 @@
+/** Reads a passphrase for CLI commands, from the environment or stdin. */
 import { SkeinError } from '../../base/errors.js'
 import type { CliDeps } from './deps.js'
 import { type CliSession, passphraseIn } from './session.js'

@@ -19,7 +19,7 @@ export async function buildProgram(deps: CliDeps, finish: (code: number) => void
     .configureOutput({
       writeOut: (text) => deps.stdout.write(text),
       writeErr: (text) => deps.stderr.write(text),
-      // The message quotes the wrong word. Only the suggestion stands on a line of its own.
+      // The message quotes the user's input, so line breaks in it are escaped. Only the suggestion gets a line of its own.
       outputError: (text, write) => {
         const [message = '', ...spelling] = text.trimEnd().split(/\n(?=\(Did you mean [^\n]*$)/)
         const hint = hintFor(program, message)
@@ -38,7 +38,7 @@ export async function buildProgram(deps: CliDeps, finish: (code: number) => void
   // Inherited by every subcommand made after it; lets `skein --format json node ls` and `skein node ls --format json` mean the same.
   program.enablePositionalOptions()
   addSharedOptions(program)
-  // A peer's start is part of every outage, and needs no other command.
+  // `skein up` skips loading the other commands, because a peer's start-up time adds to every outage.
   if (first === 'up') addUpCommand(program, deps, finish)
   else (await import('./all-commands.js')).addAllCommands(program, deps, finish, first)
   // This comes last, because subcommands would inherit it.

@@ -22,7 +22,10 @@ export function finderOf(secrets: readonly (string | Uint8Array)[]): (data: stri
   }
 }
 
-/** The cluster hands out no secret, and compares only whole values. So this asks about each text of the stack that may be one. */
+/**
+ * Returns the strings and configs of a stack that equal one of the secrets. The cluster never reveals a secret, and only compares
+ * it with a whole value, so each candidate is sent for comparison.
+ */
 export async function repeatedSecrets(
   cluster: Cluster,
   secrets: readonly { readonly id: string }[],

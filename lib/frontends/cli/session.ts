@@ -1,3 +1,7 @@
+/**
+ * The state of one CLI command, and how it finds its cluster: from flags, environment variables, a saved context, or the control
+ * file in a local peer's data directory.
+ */
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -31,7 +35,7 @@ export interface SessionFlags {
 
 /** A running peer writes its address and the credentials to reach it into this file. */
 const controlFile = 'control.json'
-/** The directory of the shipped units, and of `skein server`. */
+/** The data directory used by the bundled systemd units and by `skein server`. */
 const installedDir = '/var/lib/skein'
 /** Calls enforce the time limit themselves, with better errors. The session aborts this much later, as a fallback. */
 const timeoutGraceMs = 500
@@ -40,7 +44,10 @@ const stopGraceMs = 1_000
 
 /** One run of one command: its output, its time limit, and a connection once it asks for one. */
 export class CliSession implements AsyncDisposable {
-  /** Set once the leader has this stack's release, which may then go live after a timeout. */
+  /**
+   * The stack's name, set once the leader has accepted its deploy. The deploy may then still complete after the command has timed
+   * out.
+   */
   submittedStack: string | undefined
   readonly deps: CliDeps
   readonly options: SessionFlags
@@ -106,7 +113,7 @@ export class CliSession implements AsyncDisposable {
     return namespace === undefined ? cluster : cluster.namespace(namespace)
   }
 
-  /** The directory of the peer that `cluster()` has asked. Undefined if it connected with a key or a join string. */
+  /** The data directory whose control file `cluster()` used. Undefined if it connected with a key or a join string. */
   get dir(): string | undefined {
     return this.#dir
   }
@@ -118,7 +125,7 @@ export class CliSession implements AsyncDisposable {
       : (this.options.namespace ?? namespaceIn(this.deps) ?? chosenContext(this.deps, this.options)?.namespace)
   }
 
-  /** Connects with any key on the way that the context prescribes. The caller stops the client. */
+  /** Connects with the given key or join string, through SSH if the context has SSH targets. The caller must close the client. */
   async connect(url: string, o: Parameters<CliDeps['connect']>[1]): Promise<Cluster & AsyncDisposable> {
     const ssh = chosenContext(this.deps, this.options)?.ssh
     if (ssh === undefined) return await this.deps.connect(url, o)
@@ -192,7 +199,7 @@ export class CliSession implements AsyncDisposable {
 
 /** The data directory the flags and the environment name, absolute. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function dataDir(deps: CliDeps, options: Pick<SessionFlags, 'dir'>): string {
-  // An empty value usually comes from an unset variable. The peer would found a cluster in the current directory.
+  // An empty value usually comes from an unset variable. The peer would bootstrap a cluster in the current directory.
   if (options.dir === '')
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'dir: expected a path, got ""', { option: 'dir', got: '' })
   return resolve(deps.cwd, options.dir ?? nonEmpty(deps.env.SKEIN_DIR) ?? '.skein')
@@ -244,7 +251,10 @@ async function controlUrl(deps: CliDeps, options: SessionFlags): Promise<{ reado
   throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file })
 }
 
-/** Beside an installed peer, `skein up` would found a second cluster. sudo drops SKEIN_DIR, so the advice names the flag. */
+/**
+ * Advice for a control file that cannot be read. If a peer is installed, `skein up` is not suggested, because it would bootstrap
+ * a second cluster. sudo drops SKEIN_DIR, so the advice uses `--dir`.
+ */
 function localHint(dir: string, error: unknown): string {
   if (codeOf(error) === 'EACCES') return `it belongs to another user, so run sudo skein … --dir ${dir}`
   if (!existsSync(installedDir)) return 'start one with `skein up`'

@@ -1,3 +1,4 @@
+/** Connects the CLI to the real process: its signals, standard streams and exit. Tests supply their own `CliDeps` instead. */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { isatty, type WriteStream } from 'node:tty'

@@ -20,7 +20,7 @@ export function openInput(mode: 'raw' | 'plain'): TypedInput {
   if (isRaw) stdin.setRawMode(true)
   if (isRaw) stdout.on('resize', resized)
   items.on('error', () => {}) // its reader sees the error
-  // An end would make half of the input look like the whole.
+  // Pass read errors on. Ending the stream normally would make truncated input look complete.
   stdin.on('error', (error) => items.destroy(error)).pipe(items)
   return {
     items,

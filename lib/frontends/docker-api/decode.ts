@@ -1,4 +1,7 @@
-/** Reads parsed JSON as Go does: field names match in any case, null means absent, and unknown fields are ignored. Pure. */
+/**
+ * Decodes the JSON bodies of Docker API requests as Docker's Go code does: field names are case-insensitive, null means absent,
+ * and unknown fields are ignored. Pure.
+ */
 import { badRequest } from './errors.js'
 
 /** @throws {DockerError} 400 for a value of the wrong type */

@@ -1,4 +1,7 @@
-/** `/distribution`: the digest of a tag, as a deploy would resolve it now with the cluster's logins. */
+/**
+ * The Docker API's `/distribution` route: resolves an image tag to its digest as a deploy would, with the cluster's registry
+ * credentials.
+ */
 import { DockerError } from './errors.js'
 import { type ApiRoute, type DockerApiDeps, json, route } from './route.js'
 

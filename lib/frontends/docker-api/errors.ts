@@ -1,4 +1,7 @@
-/** Docker's errors: a status, and a message that clients print and sometimes match. Pure. */
+/**
+ * Translates skein's errors into those of Docker's API: an HTTP status, and a message that clients print and sometimes match.
+ * Pure.
+ */
 import { type ErrorCode, isSkeinError, messageOf } from '../../base/errors.js'
 
 export class DockerError extends Error {

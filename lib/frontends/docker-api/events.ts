@@ -1,4 +1,7 @@
-/** `/events`. The past comes from the cluster's history. What follows comes from a watch, except for secrets and configs. */
+/**
+ * The Docker API's `/events` stream. Past events come from the cluster's event history, and live ones from a watch on its state.
+ * Live events for secrets and configs come from following the history instead.
+ */
 import { PassThrough, Readable } from 'node:stream'
 import { anySignal } from '../../base/async/any-signal.js'
 import { timerMaxMs } from '../../base/clock.js'
@@ -14,7 +17,10 @@ import { badRequest } from './errors.js'
 import { type DockerEvent, eventLine, eventOfHistory, eventsOfChange, eventTerms, isWanted } from './event-json.js'
 import { type ApiRequest, type ApiRoute, type DockerApiDeps, route, stream } from './route.js'
 
-/** In a cluster that never rests, the last try stands, and an event at the seam may come twice. */
+/**
+ * Attempts to read the history and a matching store version. If the history keeps changing, the last attempt is used, and an
+ * event may be sent both as a past and as a live one.
+ */
 const seamTries = 3
 const retryEveryMs = 500
 
@@ -34,7 +40,7 @@ async function openEvents(deps: DockerApiDeps, { query, signal, call }: ApiReque
   const { history, version } = await readSeam(cluster, call)
   await Promise.all((['secret', 'config'] as const).filter((kind) => wants(kind)).map((kind) => ids.read(kind)))
 
-  /** A stream outlives an election, and so must the look-ups that it makes on the way. */
+  /** Retries a look-up after transient errors, so that the stream survives a leader election. */
   const despiteOutage = <T>(read: () => Promise<T>): Promise<T> =>
     retry(read, async (error) => {
       if (signal.aborted || retryClassOf(error) === undefined) throw error
@@ -84,7 +90,10 @@ async function openEvents(deps: DockerApiDeps, { query, signal, call }: ApiReque
   return stream('application/json', lines())
 }
 
-/** The history, and the version of the store at its end. No event lies between them if the history stood still meanwhile. */
+/**
+ * Reads the event history, and the store version from which to watch. The two match if the history is the same before and after
+ * the version is read.
+ */
 async function readSeam(cluster: Cluster, call: Call) {
   const read = async (): Promise<readonly ClusterEvent[]> => {
     const events: ClusterEvent[] = []
@@ -129,7 +138,7 @@ class KnownIds {
   identify(event: DockerEvent): DockerEvent {
     const key = `${event.type} ${event.attributes.name}`
     const known = this.#known.get(key)
-    // An event from before the object's creation is about an earlier namesake.
+    // An event from before the object was created is about an earlier object with the same name.
     if (known === undefined || event.at < known.createdAt) return event
     if (event.action === 'remove' && event.at > known.createdAt) this.#known.delete(key)
     return { ...event, id: known.id }

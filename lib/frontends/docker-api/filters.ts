@@ -1,4 +1,7 @@
-/** The parameter `filters` of lists. Terms are joined by AND and the values of a term by OR, except those of labels. Pure. */
+/**
+ * Parses and applies the `filters` query parameter of Docker's list routes. An object must match every term (such as `name`), and
+ * any one of a term's values. For labels it must match all values. Pure.
+ */
 import { badRequest } from './errors.js'
 import { compilePattern } from './pattern.js'
 

@@ -1,6 +1,9 @@
 /**
- * `skein stack deploy` stores the changed data of a secret or config as `NAME-2`, and Docker's client knows only `NAME`. That client
- * sends the data before it writes the services. A label on `NAME` carries the generation with that data from one step to the next.
+ * Lets Docker clients redeploy a stack whose secrets or configs skein has versioned. `skein stack deploy` stores changed data as
+ * a new generation, such as `NAME-2`, but Docker's client knows only `NAME`.
+ *
+ * That client sends the data first, and writes the services afterwards. The first step labels `NAME` with the generation that has
+ * the data. The second reads the label, and points the services at that generation.
  */
 import { generationsOf } from '../../features/stacks/compose/generations.js'
 import type { PayloadKind } from '../../model/data/payload.js'

@@ -1,4 +1,4 @@
-/** Reads the cluster's rejection to remove a secret, config or network that services use. Pure. */
+/** Parses the error with which the cluster refuses to remove a secret, config or network that services still use. Pure. */
 import { isSkeinError } from '../../base/errors.js'
 
 /** The object's name, and those of the services as one text. Undefined for any other error. */

@@ -1,4 +1,7 @@
-/** `/images/json` and `/volumes`, for reading. A key that may not list them gets those that the services name. */
+/**
+ * The Docker API's read-only `/images/json` and `/volumes` routes. If the server's access key may not list images or volumes,
+ * they return those named in service specs.
+ */
 import { createHash } from 'node:crypto'
 import { isOneOf } from '../../base/errors.js'
 import { isPath } from '../../model/data/volume.js'
@@ -86,7 +89,10 @@ async function servicesOf({ reads, cluster }: DockerApiDeps): Promise<readonly S
   return (await reads.get('services', () => cluster.services.list())).items
 }
 
-/** A worker's credentials list neither, and a cluster below level 5 has no registry. */
+/**
+ * Ignores expected refusals: a worker's credentials can list neither images nor volumes, and a cluster below feature level 5 has
+ * no built-in registry.
+ */
 function unlessRejected(error: unknown): undefined {
   if (!isOneOf(error, ['ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_PRECONDITION'])) throw error
 }

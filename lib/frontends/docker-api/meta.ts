@@ -1,4 +1,4 @@
-/** What Docker's objects have in common. Pure. */
+/** The versions that the Docker API server advertises, and the metadata fields that Docker's Swarm objects share. Pure. */
 import { releaseVersion } from '../../base/version.js'
 import type { Meta } from '../../protocol/contract/objects.js'
 

@@ -1,4 +1,7 @@
-/** Translates networks in both directions. Pure. */
+/**
+ * Translates networks between Docker's API and skein. Settings that skein has no field for are stored in the network's free-form
+ * `note`, so that they can be returned as they were sent. Pure.
+ */
 
 import { parseSubnet } from '../../model/traffic/subnet.js'
 import type { Network, NetworkSpec } from '../../protocol/contract/networks.js'
@@ -34,7 +37,10 @@ export function isPredefined(name: string): boolean {
   return Object.hasOwn(predefined, name)
 }
 
-/** @throws {DockerError} for a setting without which the network would not keep apart, or connect, what its owner expects */
+/**
+ * Converts a create request to a network spec, with a warning that lists the ignored settings.
+ * @throws {DockerError} for an unsupported setting on which the network's isolation or connectivity depends
+ */
 export function networkSpecOf(sent: NetworkCreate): { readonly spec: NetworkSpec; readonly warnings: readonly string[] } {
   const { Name: name = '', Driver = '', Labels: labels = {}, Options = {}, IPAM = {} } = sent
   if (isPredefined(name)) throw new DockerError(403, `${name} is a pre-defined network and cannot be created`)

@@ -1,4 +1,4 @@
-/** `/networks`. */
+/** The Docker API's `/networks` routes: list, inspect, create, remove and prune. */
 import { isSkeinError } from '../../base/errors.js'
 import { isRoutedStack, routedStackLabel } from '../../model/stacks/routed-stack.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
@@ -57,7 +57,7 @@ export function networkRoutes({ cluster, clock, reads }: DockerApiDeps): readonl
       ? (await all()).find(({ Name }) => Name === ref)
       : dockerNetworkOf(await cluster.networks.get(ref, call))
     const scope = query.text('scope')
-    // `service create --network host` asks for the swarm's twin of the local network.
+    // `docker service create --network host` looks up the host network with the scope `swarm`.
     if (network?.Driver === 'host' && scope === 'swarm') return json({ ...network, Scope: scope, Containers: null })
     if (network === undefined || (scope !== '' && scope !== network.Scope)) throw notFound('network', ref)
     return json({ ...network, Containers: null })
@@ -69,7 +69,10 @@ export function networkRoutes({ cluster, clock, reads }: DockerApiDeps): readonl
     return json({ Id: id, Warning: warnings.join('; ') }, 201)
   }
 
-  /** `docker stack deploy` creates a stack's new networks here. */
+  /**
+   * If `docker stack deploy` adds a network to a stack that uses routed networks, the new one is routed too. On a routed network,
+   * each container's address works on every node.
+   */
   async function withRoutingOfStack(spec: NetworkSpec, call: Call): Promise<NetworkSpec> {
     const stack = spec.labels?.[stackLabel]
     if (stack === undefined || !isRoutedStack(stack, (await cluster.networks.list({}, call)).items)) return spec

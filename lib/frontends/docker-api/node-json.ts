@@ -1,4 +1,4 @@
-/** A node as Docker shows it. Pure. */
+/** Converts a skein node to the JSON of `docker node inspect`. Pure. */
 import { parseHostPort } from '../../base/host-port.js'
 import { defaultImageDriver } from '../../model/nodes/driver-abilities.js'
 import type { Node } from '../../protocol/contract/nodes.js'

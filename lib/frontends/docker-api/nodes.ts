@@ -1,4 +1,4 @@
-/** `/nodes`. */
+/** The Docker API's `/nodes` routes: list, inspect, update and remove. */
 import { isSkeinError } from '../../base/errors.js'
 import { checkLabels } from '../../model/nodes/check-node.js'
 import type { Call } from '../../protocol/contract/call.js'

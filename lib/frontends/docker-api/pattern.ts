@@ -1,4 +1,7 @@
-/** The regular expressions of name filters. JavaScript's own could backtrack for hours on a client's pattern. Pure. */
+/**
+ * A small regular expression matcher for the Docker API's name filters. It never backtracks, whereas JavaScript's own could run
+ * for hours on a client's pattern. Pure.
+ */
 import { badRequest } from './errors.js'
 
 const patternCharsMax = 256
@@ -10,7 +13,8 @@ interface Step {
 }
 
 /**
- * Knows characters, classes, `^`, `$`, `|`, `*`, `+` and `?`. The time is the pattern's length times the text's.
+ * Supports characters, classes, `^`, `$`, `|`, `*`, `+` and `?`. Matching time is proportional to the pattern's length times the
+ * text's.
  * @throws {DockerError} 400 for groups, counts and malformed patterns
  */
 export function compilePattern(pattern: string): (text: string) => boolean {
@@ -36,7 +40,7 @@ export function compilePattern(pattern: string): (text: string) => boolean {
   return (text) => choices.some((steps) => occurs(steps, text))
 }
 
-/** Follows all positions of the text at once. */
+/** Whether the steps match anywhere in the text. `reached[i]` is true if the steps so far can end at position `i`. */
 function occurs(steps: readonly Step[], text: string): boolean {
   let reached = Array.from({ length: text.length + 1 }, () => true)
   for (const { takes, repeat } of steps) {

@@ -1,4 +1,6 @@
-/** `/secrets` and `/configs`. */
+/**
+ * The Docker API's `/secrets` and `/configs` routes. They share one implementation, in which a "payload" is a secret or a config.
+ */
 
 import { isSkeinError } from '../../base/errors.js'
 import { namesUsed } from '../../features/stacks/compose/generations.js'
@@ -124,8 +126,10 @@ function routesOf(
 }
 
 /**
- * Docker's command prints the warnings of a service, and not those of a config. So each service that mounts a template warns.
- * @throws {DockerError} 400 for a new use of a template that would stand in for a secret, because its text would be the password
+ * skein does not expand templated secrets and configs. The docker CLI prints warnings for services but not for configs, so each
+ * service that mounts a template gets the warning.
+ * @throws {DockerError} 400 for a new use of a templated secret, or of a template that refers to a secret, because the unexpanded
+ * text would become the password
  */
 export async function templateWarnings(
   { cluster }: DockerApiDeps,

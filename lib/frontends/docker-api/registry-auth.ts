@@ -1,4 +1,7 @@
-/** Swarm keeps the header `X-Registry-Auth` with each service. skein keeps one login for each registry and namespace. */
+/**
+ * Stores the registry credentials that Docker clients send in `X-Registry-Auth`. Swarm keeps them with each service, but skein
+ * keeps one set per registry and namespace.
+ */
 import { isOneOf, messageOf } from '../../base/errors.js'
 import { type Credentials, readImage, tokenUser } from '../../model/data/image.js'
 import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
@@ -34,7 +37,7 @@ export async function storeLogin(
   }
 }
 
-/** As the engine does, this takes a malformed header for none. */
+/** Decodes the header. Like Docker Engine, it treats a malformed header as absent. */
 function credentialsIn(header = ''): Credentials | undefined {
   try {
     const { username, password, identitytoken } = readAuth(JSON.parse(Buffer.from(header, 'base64url').toString()), '')

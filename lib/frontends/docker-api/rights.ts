@@ -1,10 +1,16 @@
-/** What the server's connection may see. The cluster refuses what it may not do. */
+/**
+ * Finds out what the Docker API server's credential may read, and redacts responses to match. The cluster itself rejects
+ * operations that are not permitted.
+ */
 import { isOneOf } from '../../base/errors.js'
 import { hiddenValue, isPrivateLabel, withoutValues as withoutSpecValues } from '../../model/tenants/hidden.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 
 export interface CallerPermissions {
-  /** True for an access key that reaches one namespace. Asking for what it may not have would fill the audit trail. */
+  /**
+   * True for an access key that is limited to one namespace. The server skips cluster-wide calls for it, because the rejections
+   * would fill the audit log.
+   */
   readonly isConfined: boolean
   /** False for a viewer, which gets no values of variables and no data of configs. */
   readonly seesValues: boolean

@@ -1,4 +1,4 @@
-/** What a resource's file needs to serve its paths: the dependencies, the request, and the kinds of response. */
+/** The types and helpers with which Docker API routes are written: shared dependencies, the request, and the kinds of response. */
 import type { Readable, Writable } from 'node:stream'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
@@ -61,7 +61,7 @@ export function route(pattern: string, handle: ApiRoute['handle']): ApiRoute {
   return { pattern, handle }
 }
 
-/** The server hides in it what a viewer may not see. */
+/** A JSON response. If the server's key has the viewer role, sensitive values are redacted when it is sent. */
 export function json(value: unknown, status = 200): ApiResponse {
   return { type: 'whole', status, json: value }
 }
@@ -71,8 +71,9 @@ export function empty(status = 200): ApiResponse {
 }
 
 /**
- * The headers leave at once, and the next chunk is pulled only when the client has taken the last. So check the request before
- * this response: an error of `chunks` can only break the connection. `chunks` must end when the request's signal aborts.
+ * A streamed response. Headers are sent at once, and each chunk is pulled only when the client has read the previous one.
+ * Validate the request first, because an error from `chunks` can only break the connection. `chunks` must end when the request's
+ * signal aborts.
  */
 export function stream(contentType: string, chunks: AsyncIterable<Uint8Array | string>): ApiResponse {
   return { type: 'stream', contentType, chunks }

@@ -1,4 +1,4 @@
-/** Starts and stops the server. */
+/** Starts and stops the server that offers Docker's Engine API for a skein cluster. */
 import { setMaxListeners } from 'node:events'
 import type { Server } from 'node:http'
 import { resolve } from 'node:path'

@@ -1,4 +1,7 @@
-/** A waiting `docker` command asks three questions five times a second. Requests that ask the same share one call of the cluster. */
+/**
+ * Coalesces identical reads, so that Docker API requests share one call to the cluster. This limits the load from polling: a
+ * waiting `docker` command makes three requests five times a second.
+ */
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 
@@ -20,8 +23,8 @@ export class SharedReads {
   }
 
   /**
-   * The call begins after this request, so the response includes every change that had been confirmed by then.
-   * @param key Names the question. `read` takes no request's signal, because its response serves several.
+   * The shared call starts after this request, so its result includes every change that had been confirmed by then.
+   * @param key Identifies the read. `read` must not use a request's abort signal, because several requests share its result.
    */
   get<T>(key: string, read: () => Promise<T>): Promise<T> {
     const recent = this.#recent.get(key)

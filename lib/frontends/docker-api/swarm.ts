@@ -1,4 +1,4 @@
-/** `/swarm` and `/info`: the cluster as a whole. */
+/** The Docker API's `/swarm` and `/info` routes, which present the whole cluster as one engine that is a Swarm manager. */
 import { release } from 'node:os'
 import { isOneOf } from '../../base/errors.js'
 import { defaultClusterSettings } from '../../model/cluster.js'
@@ -107,7 +107,7 @@ export function swarmRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
   ]
 }
 
-/** Docker's command warns of each ability that is not true here. */
+/** The fixed fields of `/info`. The docker CLI prints a warning for each kernel capability that is not reported as true. */
 const asOneEngine = {
   ContainersPaused: 0,
   ContainersStopped: 0,

@@ -1,4 +1,4 @@
-/** `/_ping` and `/version`, which respond without the cluster. */
+/** The Docker API's `/_ping` and `/version` routes, which respond without contacting the cluster. */
 import { releaseVersion } from '../../base/version.js'
 import { apiMinor, serverVersion } from './meta.js'
 import { type ApiResponse, type ApiRoute, route } from './route.js'

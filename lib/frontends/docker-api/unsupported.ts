@@ -1,4 +1,4 @@
-/** The paths that skein does not serve, each with the command to use instead. */
+/** The Docker API routes that skein does not support. Their errors name the command to use instead. */
 import { DockerError, unsupported } from './errors.js'
 import { type ApiRoute, json, route } from './route.js'
 

@@ -1,4 +1,4 @@
-/** Autoscalers and disruption budgets. */
+/** Exports a service's autoscaling as a Kubernetes HorizontalPodAutoscaler, and its `minRunning` as a PodDisruptionBudget. */
 
 import { toKubernetesSeconds } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { ExportDraft, ExportedService, KubeKind } from './draft.js'

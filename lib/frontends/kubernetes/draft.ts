@@ -1,4 +1,7 @@
-/** An export under way: the names that are taken, and what has been written so far. */
+/**
+ * Accumulates the output of `skein stack export --kubernetes`: manifests, commands for the user to run first, and notes about
+ * settings that could not be translated. It also keeps object names unique.
+ */
 
 import type { ResolvedServiceSpec, ServiceSpec } from '../../model/spec/service.js'
 import type { SpecPromises } from '../../model/spec/spec-promises.js'
@@ -29,7 +32,7 @@ export interface ExportedService {
   readonly spec: ServiceSpec
   readonly resolved: ResolvedServiceSpec
   readonly promises: SpecPromises
-  /** It runs to its end: it is a job, or a command that is never restarted and serves nothing. */
+  /** Whether it runs to completion: it is a job, or a command that is never restarted and serves nothing. */
   readonly isJob: boolean
 }
 
@@ -48,13 +51,13 @@ export class ExportDraft {
     return [...this.#notes.values()]
   }
 
-  /** A name of the cluster as the stack file has it. */
+  /** Removes the `STACK_` prefix, which gives the name as the stack file has it. */
   short(name: string): string {
     const prefix = `${this.input.stack}_`
     return name.startsWith(prefix) ? name.slice(prefix.length) : name
   }
 
-  /** Takes the nearest valid name that no other object of this kind has. */
+  /** Reserves and returns the closest valid name that no other object of this kind has. */
   take(kind: KubeKind | 'Secret', wanted: string, charsMax = 63): string {
     let name = plainName(wanted, charsMax)
     for (let count = 2; this.isTaken(kind, name); count++) name = `${plainName(wanted, charsMax - `-${count}`.length)}-${count}`

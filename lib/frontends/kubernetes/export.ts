@@ -1,4 +1,4 @@
-/** Exports a stack, service by service. */
+/** Converts a stack to Kubernetes manifests, service by service. Settings that cannot be translated are returned as notes. */
 
 import { SkeinError } from '../../base/errors.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
@@ -77,7 +77,7 @@ function appsOf(draft: ExportDraft): readonly ExportedService[] {
     const message = `no service of ${stack} has an image, and Kubernetes runs only containers; give the services \`image\` or \`build\``
     throw new SkeinError('ERR_SKEIN_INVALID_STACK', message, { file: stack })
   }
-  // A name that is valid as it is must not go to a service that is renamed.
+  // Reserve the names that are already valid first, so that a renamed service cannot take one of them.
   const isValid = ({ name }: ServiceSpec) => Number(plainName(draft.short(name)) === draft.short(name))
   const names = new Map(
     specs.toSorted((a, b) => isValid(b) - isValid(a)).map((spec) => [spec, draft.take('Service', draft.short(spec.name))]),

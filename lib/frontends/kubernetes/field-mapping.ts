@@ -1,6 +1,9 @@
 /**
- * What becomes of each field of a spec. `true`: the export translates the field, and its translator names the values that it cannot
- * take. The other fields of a task have their rows in `pod-gaps`. A field without a row does not compile.
+ * Lists how the Kubernetes export treats each field of a service spec, so that none is dropped unnoticed. `true` means that the
+ * field is translated, and its translator reports any unsupported values. A string is the note that the user gets if the field is
+ * set, and a function returns a note for some values only.
+ *
+ * The other task fields are listed in `pod-gaps`. A field without an entry is a compile error.
  */
 
 import type { Mount } from '../../model/data/mount.js'
@@ -57,7 +60,7 @@ const task: FieldMapping<Pick<TaskTemplate, LeftToCaller>> = {
 }
 
 const byController = 'an Ingress has no such field; set the annotation of your ingress controller'
-/** `ingress` leaves such a route out, and says so. */
+/** Needs no note here: `ingress.ts` omits a route with such an option, and reports that itself. */
 const withheld = () => undefined
 const routes: FieldMapping<Route> = {
   host: true,

@@ -1,4 +1,7 @@
-/** Images that only skein's nodes have. Kubernetes must pull them from a registry. */
+/**
+ * Handles built and local images in a Kubernetes export. Kubernetes must pull them from a registry, so the export lists the
+ * `docker` commands that push them to one.
+ */
 
 import { posix } from 'node:path'
 import { commandText } from '../../base/text/command-text.js'
@@ -79,7 +82,7 @@ function buildCommand(draft: ExportDraft, build: ImageBuild, image: string): str
   return `docker build ${commandText(argv)}`
 }
 
-/** Evaluates a variable by its name. */
+/** Guesses from a variable's name whether its value is a secret. */
 export function looksSecret(name: string): boolean {
   return /(?:PASSWORD|PASSWD|_PASS|SECRET|TOKEN|_KEY)$/i.test(name)
 }

@@ -1,4 +1,7 @@
-/** Translates routes to an Ingress. A route that would lose its guard is left out, so that the export opens nothing. */
+/**
+ * Exports a service's HTTP routes as a Kubernetes Ingress. An Ingress cannot express access rules (guards) such as basic
+ * authentication. A route that would lose one is left out, so that the export exposes nothing that was protected.
+ */
 
 import { isIP } from 'node:net'
 import { isBelow, type ResolvedRoute, sharesHost } from '../../model/traffic/http-route.js'
@@ -14,7 +17,7 @@ export function addIngress(
   payloads: PayloadExporter,
 ): void {
   const { routes = [], ports = [] } = app.resolved
-  // A service with the same image answers the same paths.
+  // Services with the same image serve the same paths, so their protected routes count too.
   const alike = apps.flatMap(({ resolved }) => (resolved.task.image === app.resolved.task.image && resolved.routes) || [])
   const rules = new Map<string, object[]>()
   const certificates = new Map<string, Set<string>>()
@@ -55,7 +58,7 @@ function blockerOf(route: ResolvedRoute, all: readonly ResolvedRoute[]): string 
   const { host, path, redirectTo } = route
   if (isGuarded(route))
     return 'an Ingress would serve it without its access rule; add it with the annotations of your ingress controller'
-  // Without its own rule, a guarded path would fall to this route.
+  // The protected route is not exported, so requests for its path would fall through to this one.
   const inner = all.find((other) => isGuarded(other) && sharesHost(other.host, host) && isBelow(other.path, path))
   if (inner !== undefined) return `it would serve ${inner.host}${inner.path} without its access rule`
   if (redirectTo !== undefined) return 'an Ingress cannot redirect'

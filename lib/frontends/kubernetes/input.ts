@@ -1,4 +1,4 @@
-/** What the export reads, and what it returns. */
+/** The input and output types of `exportStack`, which converts a stack to Kubernetes manifests. */
 
 import type { PayloadKind } from '../../model/data/payload.js'
 import type { ServiceSpec } from '../../model/spec/service.js'

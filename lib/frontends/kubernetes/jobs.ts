@@ -1,4 +1,4 @@
-/** Jobs, scheduled jobs and pre-deploy commands. */
+/** Exports jobs and pre-deploy commands as Kubernetes Jobs, and scheduled jobs as CronJobs. */
 
 import { oneOffSpec } from '../../model/spec/one-off.js'
 import { resolveServiceSpec } from '../../model/spec/resolve-service.js'

@@ -20,7 +20,7 @@ export function annotationsFrom(
   return annotationsOf(Object.fromEntries(retained))
 }
 
-/** Only a spec that another client has written has a `note`. */
+/** Explains what becomes of the service's routes. A `note` in the spec means that another client, such as Docker's, wrote it. */
 function mappingOfRoutes({ promises, spec }: ExportedService): string {
   if (promises.routes.length > 0) return 'the routes that skein reads in them become an Ingress'
   const hint = "; a deploy by Docker's client makes none, so export the stack file with -c"

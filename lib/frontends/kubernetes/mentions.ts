@@ -1,4 +1,7 @@
-/** Finds the addresses, such as `app:3000`, in a stack's variables, commands and files. */
+/**
+ * Finds addresses such as `app:3000` in a stack's variables, commands and files. The Kubernetes export infers from them which
+ * ports each Service must list.
+ */
 
 import type { Protocol } from '../../model/traffic/port.js'
 import type { ExportDraft, ExportedService } from './draft.js'
@@ -25,7 +28,7 @@ const schemePorts = new Map([
 const address = /(?<![-\w.])(?:([a-z]\w{0,20}):\/\/(?:[^\s/@]{0,200}@)?)?([-\w.]{1,253})(?::(\d{1,5})(?![-\w.@]))?/g
 const hostVariable = /HOST|ADDR|SERVER|ENDPOINT/i
 
-/** By host, in lower case. Every word counts as a host. */
+/** Returns the mentions by lower-case host name. Every word is treated as a possible host. */
 export function mentionsIn({ input }: ExportDraft, apps: readonly ExportedService[]): ReadonlyMap<string, HostMention> {
   const mentions = new Map<string, HostMention>()
   const files = [

@@ -1,4 +1,7 @@
-/** Lets a user without root write its volumes. Docker gives a new volume the owner of the image's directory, and Kubernetes root. */
+/**
+ * Makes the volumes of an exported pod writable for a non-root user, with `fsGroup` and init containers. Docker gives a new
+ * volume the owner of the image's directory, whereas Kubernetes gives it to root. A claim is a PersistentVolumeClaim.
+ */
 
 import { posix } from 'node:path'
 import { escapeDollars, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
@@ -7,14 +10,14 @@ import type { PodContainer } from '../../runtime/drivers/kubernetes/pod-types.js
 import type { ExportDraft, ExportedService } from './draft.js'
 import type { DataFolder } from './storage.js'
 
-/** Kubernetes adds a pod's `fsGroup` to the groups of its user, so any number serves a user that only the image knows. */
+/** Kubernetes adds a pod's `fsGroup` to its user's groups, so an arbitrary id works when only the image specifies the user. */
 const anyGroup = 1000
 /** The service's own image may have neither `mkdir` nor `chown`. */
 const initImage = 'docker.io/library/busybox:1'
 const confined = { capabilities: { drop: ['ALL'] }, allowPrivilegeEscalation: false, readOnlyRootFilesystem: true }
 const asRoot = { ...confined, runAsUser: 0, capabilities: { drop: ['ALL'], add: ['CHOWN'] } }
 
-/** The members of the pod's security context that open its claims to its user. */
+/** The fields of the pod's security context that give its user access to its claims. */
 export function claimAccessOf(draft: ExportDraft, app: ExportedService, folders: readonly DataFolder[]): object | undefined {
   const { uid, gid } = idsOf(app)
   const claims = folders.filter((each) => each.isClaim && (uid !== undefined || !each.mount.readOnly || ownerOf(each)))
@@ -26,13 +29,15 @@ export function claimAccessOf(draft: ExportDraft, app: ExportedService, folders:
         : '; if the image has another user'
     if (!mount.readOnly) draft.note(app, at, `${mount.mountPath} belongs to root${access}, set \`user\` to its number`)
   }
-  // By default, each start would open all files to the group again, which programs refuse for their keys.
+  // By default, every start would make all files accessible to the group again, and programs reject key files with such
+  // permissions.
   return claims.length > 0 && fsGroup ? { fsGroup, fsGroupChangePolicy: 'OnRootMismatch' } : undefined
 }
 
 /**
- * The owner makes its folder in a claim, which Pod Security allows. Every pod of the claim does that in the owner's name, because
- * the kubelet would make the folder for root. `fsGroup` does not apply to a node's folder, so that needs root.
+ * Builds the init containers that set folder ownership. A folder in a claim is created by running `mkdir` as its owner, which Pod
+ * Security allows. Every pod that mounts the claim does so, because the kubelet would otherwise create the folder as root.
+ * `fsGroup` does not apply to a hostPath, so that needs `chown` as root.
  */
 export function initContainersOf(
   draft: ExportDraft,
@@ -63,7 +68,7 @@ export function initContainersOf(
   return unlessEmpty(containers)
 }
 
-/** The first numeric user without root that writes the folder. */
+/** The first numeric, non-root user that writes to the folder. */
 function ownerOf({ writers }: DataFolder): ReturnType<typeof idsOf> | undefined {
   return writers.map(idsOf).find(({ uid }) => uid)
 }

@@ -1,4 +1,7 @@
-/** Configs and small files become ConfigMaps. Secrets become commands, so that no value stands in the export. */
+/**
+ * Exports secrets and configs ("payloads") and small mounted files to Kubernetes. Configs and files become ConfigMaps. Secrets
+ * become `kubectl create secret` commands for the user to run, so that no secret value appears in the export.
+ */
 
 import { isUtf8 } from 'node:buffer'
 import { createHash } from 'node:crypto'
@@ -95,7 +98,10 @@ export class PayloadExporter {
     return folder
   }
 
-  /** A path that was sent to a running stack. The export lacks its files, so the user creates the ConfigMap. */
+  /**
+   * For files that were uploaded to a running stack. The export cannot read them, so it adds a command with which the user
+   * creates the ConfigMap.
+   */
   sent(app: ExportedService, at: string, path: string, isFile: boolean): FilesSource {
     const draft = this.#draft
     const name = this.#folders.get(path)?.name ?? draft.take('ConfigMap', `${app.name}-${posix.basename(path)}`)
@@ -112,7 +118,10 @@ export class PayloadExporter {
     return folder
   }
 
-  /** Changes with the data of these ConfigMaps. A file that is mounted by `subPath` changes only with its pod. */
+  /**
+   * A checksum of these ConfigMaps' data, for a pod annotation. A file mounted by `subPath` is updated only when its pod is
+   * replaced.
+   */
   checksum(names: readonly string[]): string | undefined {
     const digests = names.flatMap((name) => this.#digests.get(name) ?? [])
     return digests.length === 0 ? undefined : digestOf(digests)

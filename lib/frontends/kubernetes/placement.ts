@@ -1,4 +1,4 @@
-/** Translates placement to affinities. */
+/** Exports a service's placement rules as Kubernetes affinities and topology spread constraints. */
 
 import { type ConstraintAttribute, parseConstraints, parseSpread } from '../../model/spec/constraints.js'
 import { isLabelKey, isLabelValue, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'

@@ -1,4 +1,7 @@
-/** Completes the pod of the shared mapping with mounts, probes and placement. */
+/**
+ * Builds the pod template of an exported service. It starts from `podSpecOf`, which the Kubernetes driver uses too, and adds
+ * mounts, variables, probes and placement.
+ */
 
 import { posix } from 'node:path'
 import { podSpecOf } from '../../runtime/drivers/kubernetes/pod.js'

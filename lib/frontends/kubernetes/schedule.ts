@@ -1,4 +1,4 @@
-/** Translates a schedule. A CronJob takes five plain fields, in which Sunday is 0. */
+/** Exports a job's cron schedule for a Kubernetes CronJob, which takes five plain fields, with Sunday as 0. */
 
 import type { ResolvedSchedule } from '../../model/spec/mode.js'
 import type { ExportDraft, ExportedService } from './draft.js'

@@ -1,6 +1,7 @@
 /**
- * The Services of a stack. In skein a name reaches every port of a task. A cluster address passes only listed ports, so a Service
- * gets one only if the stack says which ports its clients use. Every other Service is headless.
+ * Exports a stack's Kubernetes Services. In skein, a service's name reaches every port of its tasks, but a cluster IP forwards
+ * only the listed ports. So a Service gets a cluster IP only if the stack shows which ports its clients use. Every other Service
+ * is headless.
  */
 
 import { resolveDependency } from '../../model/spec/order.js'
@@ -129,7 +130,7 @@ export class ServiceExporter {
     this.#draft.add('Service', { name, of: app.name, comment }, { spec })
   }
 
-  /** A routed service on which nothing depends has the proxy as its client. */
+  /** A service with HTTP routes that nothing depends on or mentions is reached only through the proxy, so its ports are known. */
   #isHeadless(app: ExportedService): boolean {
     if (this.#innerPorts(app).length > 0) return false
     return app.resolved.routes === undefined || this.#awaited.has(app.spec.name) || this.#mentionsOf(app).length > 0
@@ -176,7 +177,10 @@ export class ServiceExporter {
     return [...Object.values(aliases).flat(), ...(isDnsLabel(hostname) && this.#mentioned.has(hostname) ? [hostname] : [])]
   }
 
-  /** A Service leads only to ready pods, so a check such as `pg_isready -h db` would never pass. */
+  /**
+   * The value of `publishNotReadyAddresses`. A Service normally routes only to ready pods, so a check that uses the service's own
+   * name, such as `pg_isready -h db`, would never pass.
+   */
   #publishesUnready(app: ExportedService): true | undefined {
     const { mode, task } = app.resolved
     const isSet = this.#headless.has(app)

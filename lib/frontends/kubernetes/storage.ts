@@ -1,4 +1,7 @@
-/** Translates mounts to volumes and claims. One volume or folder of the stack stays one claim, however many services mount it. */
+/**
+ * Exports mounts as Kubernetes volumes and PersistentVolumeClaims. Each named volume or written folder of the stack is one
+ * `Store`, however many services mount it. It becomes one claim, a StatefulSet's claim template, or a DaemonSet's hostPath.
+ */
 
 import { posix } from 'node:path'
 import type { BindMount, FilesMount, Mount } from '../../model/data/mount.js'
@@ -10,7 +13,7 @@ import { annotationsFrom } from './labels.js'
 import type { PayloadExporter } from './payloads.js'
 import { usesSlot } from './variables.js'
 
-/** A stack states no size. */
+/** A placeholder, because a stack file does not specify volume sizes. */
 const claimSize = '1Gi'
 /** The root of a new disk has `lost+found`, and databases refuse a directory that is not empty. */
 const claimFolder = 'data'
@@ -21,7 +24,7 @@ export interface PodMounts {
   /** The `volumeClaimTemplates` of a StatefulSet. */
   readonly templates: object[]
   readonly folders: DataFolder[]
-  /** Variables that keep the pod from starting on other claims than those of the first export. */
+  /** Variables that refer to a `Guard`, so that the pod cannot start with a different claim than in the first export. */
   readonly guards: EnvVar[]
 }
 
@@ -47,7 +50,7 @@ interface Store {
   guard?: Guard
 }
 
-/** A key of a ConfigMap. */
+/** The key of an immutable ConfigMap that records which claim has the data. See `#addGuard`. */
 interface Guard {
   readonly name: string
   readonly key: string
@@ -233,7 +236,11 @@ export class StorageExporter {
     return { name, key: claim }
   }
 
-  /** `./a/data` and `./b/data` want one name, which would merge their files. @param scope A StatefulSet, or '' for the nodes. */
+  /**
+   * Returns a name that is unique within the scope. Otherwise `./a/data` and `./b/data` would get the same name, which would
+   * merge their files.
+   * @param scope A StatefulSet, or '' for host paths.
+   */
   #ownName(scope: string, near: string, store: Store): string {
     let name = near
     for (let count = 2; (this.#named.get(`${scope}/${name}`) ?? store) !== store; count++) name = `${near}-${count}`
@@ -255,7 +262,7 @@ export class StorageExporter {
     return outermost ?? (hasFiles ? undefined : mount.source)
   }
 
-  /** The spec of a sent path does not say whether it is a file, so its name decides. */
+  /** The spec does not record whether an uploaded path is a file, so that is guessed from its name. */
   #isFile(mount: BindMount | FilesMount): boolean {
     if (mount.type === 'bind') return this.#filesOf(mount)?.[0]?.path === ''
     return mount.digest !== undefined && /(?:\.(?!d$)[a-z]\w*|[a-z]file)$/i.test(mount.source)

@@ -1,4 +1,7 @@
-/** Templates such as `{{.Task.Slot}}` in variables become references to the downward API. */
+/**
+ * Exports a task's environment variables to Kubernetes. Templates such as `{{.Task.Slot}}` become references to the downward API,
+ * and values that contain a secret become references to a Secret.
+ */
 
 import { fillTemplates, hasTemplate } from '../../model/tasks/task-templates.js'
 import type { EnvVar } from '../../runtime/drivers/kubernetes/pod-types.js'
@@ -13,7 +16,7 @@ const fields = {
   POD_INDEX: "metadata.labels['apps.kubernetes.io/pod-index']",
 }
 
-/** Only the pods of a StatefulSet have a number. */
+/** Whether a variable uses the replica number, `{{.Task.Slot}}`. Only the pods of a StatefulSet have such a number. */
 export function usesSlot({ resolved }: ExportedService): boolean {
   return Object.values(resolved.task.env).some((value) => fillTemplates(value, { 'Task.Slot': '' }) !== value)
 }

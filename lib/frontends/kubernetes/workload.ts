@@ -1,4 +1,4 @@
-/** Chooses the controller of a service's pods, and translates the policy of its updates. */
+/** Exports a service as a Kubernetes Deployment, StatefulSet, DaemonSet or Job, and translates its update policy. */
 
 import { updateOrderOf } from '../../model/tasks/update-order.js'
 import { toKubernetesSeconds, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'

@@ -1,4 +1,8 @@
-/** `server add`: inspects, plans, and then founds or joins. */
+/**
+ * `skein server add`, which runs on the user's machine. It inspects the servers over SSH, plans the changes and has them
+ * confirmed. Then it installs skein, and bootstraps a cluster (the start mode `found`) or joins an existing one. A context is a
+ * cluster's credential with the SSH targets of its servers.
+ */
 
 import { hostname } from 'node:os'
 import { isSkeinError, messageOf } from '../../base/errors.js'
@@ -36,13 +40,16 @@ import type { SkeinBuild } from './tarball.js'
 export interface AddOptions extends InstallOptions {
   /** The servers, as `user@host` or an alias of ssh's config. The user is root, or may use sudo without a password. */
   readonly targets: readonly string[]
-  /** The cluster to join. Without it, the targets' own cluster is adopted, or else the first target founds one. */
+  /**
+   * The cluster to join. Without it, the cluster that the targets already belong to is adopted, or else the first target
+   * bootstraps one.
+   */
   readonly context?: ServerContext | undefined
-  /** By target, the address at which other servers dial it, with or without a port. */
+  /** For each target, the address that other servers use to reach it, with or without a port. */
   readonly advertise?: Readonly<Record<string, string>> | undefined
   /** Whether to add rules to an active ufw. Default true. */
   readonly firewall?: boolean | undefined
-  /** Founds the cluster from an off-site run, and restores its volumes. `context` is not used then. */
+  /** Bootstraps the cluster from an off-site backup, and restores its volumes. `context` is ignored then. */
   readonly restore?: RestoreServersOptions | undefined
 }
 
@@ -64,7 +71,7 @@ export async function addServers(given: AddOptions): Promise<ServerChange & { re
 }
 
 async function addToCluster(given: AddOptions): Promise<ServerChange & { readonly context: ServerContext | undefined }> {
-  // The context of a lost cluster leads nowhere, even if its servers have kept their addresses.
+  // A restore ignores the lost cluster's context, which no longer works even if the servers have kept their addresses.
   const o = given.restore === undefined ? given : { ...given, context: undefined }
   const { targets, advertise = {} } = o
   if (targets.length === 0 && !o.context?.targets.length)
@@ -164,7 +171,10 @@ async function addTo(
   return { plan, isApplied: true, context, warnings: [...skipped, ...warnings] }
 }
 
-/** The cluster that the servers join, or undefined if they found one. `outage` is set if its managers run, but have no leader. */
+/**
+ * Finds the cluster that the servers will join. `cluster` is undefined if they must bootstrap one. `outage` is set if its
+ * managers are running but have no leader.
+ */
 async function findCluster(
   servers: readonly InspectedServer[],
   o: AddOptions,
@@ -207,7 +217,10 @@ async function borrowKey({ shell, info: { target, dir } }: InspectedServer, o: A
   }
 }
 
-/** Each new server dials the managers and the other new servers, and is dialled by all. `isDue` picks the destinations. */
+/**
+ * Checks that each new server can connect to the managers, and that all servers can connect to each new one. Returns the
+ * failures. `isDue` selects the destinations to check.
+ */
 async function dialEachOther(jobs: readonly Job[], isDue: (work: ServerWork) => boolean): Promise<unknown[]> {
   const dial = async ({ shell, work: from }: Job) => {
     const isNeeded = (to: ServerWork) => to.isNew || (from.isNew && isManager(to))
@@ -239,7 +252,7 @@ async function carryOut(
     const { info, name, start } = job.work
     const fill = async (): Promise<void> => {
       for (const text of (await founding?.prepare(job.shell, info.dir, name)) ?? []) {
-        // The services start long before the result is there.
+        // Report the warning now, because the restored services start long before the command finishes.
         report(job, `warning: ${text}`)
         ofRestore.push(text)
       }
@@ -291,7 +304,10 @@ async function onEach(jobs: readonly Job[], step: (job: Job) => Promise<unknown>
   for (const outcome of await Promise.allSettled(jobs.map(step))) if (outcome.status === 'rejected') throw outcome.reason
 }
 
-/** The key's secret is made on this machine. A key of the same name may be another laptop's, so it stays. */
+/**
+ * Creates an admin access key, whose secret is generated on this machine. Its name gets a random suffix, because an existing key
+ * with the same name may belong to another laptop.
+ */
 async function createKey(manager: Job, o: AddOptions): Promise<string> {
   await using client = await connectTo(await borrowKey(manager, o), o)
   const name = () =>
@@ -307,7 +323,10 @@ async function createKey(manager: Job, o: AddOptions): Promise<string> {
   ).key
 }
 
-/** The dials from this machine, and after a join the cluster's own dials and its checks of the hosts. */
+/**
+ * Collects warnings by connecting to the servers' web ports from this machine and, if a server is new, by running the cluster's
+ * `doctor` checks.
+ */
 async function warningsOf(jobs: readonly Job[], client: Client, o: AddOptions): Promise<string[]> {
   const visitors = await Promise.all(jobs.map(({ info, work }) => checkVisitors(info.target, work.webPorts, o)))
   const findings = jobs.some(({ work }) => work.isNew) ? (await client.doctor()).findings : []

@@ -1,4 +1,7 @@
-/** Carries out one server's part of a plan. */
+/**
+ * Applies one server's part of a `skein server add` or `install` plan: installs the software, writes the systemd unit and
+ * settings, and starts the peer. The start mode `found` bootstraps a new cluster.
+ */
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { messageOf } from '../../base/errors.js'
@@ -29,13 +32,16 @@ import { changeEnv, serverPaths } from './unit.js'
 
 /** The options of `addServers` and `installServer`. */
 export interface InstallOptions extends ChangeOptions, NodeOptions {
-  /** They reach every server of the cluster, and those that are added later. */
+  /** Peer settings that apply to every server of the cluster, including those added later. */
   readonly settings?: ServerSettings | undefined
   /** Prepares the servers for routed networks, by installing WireGuard. That also happens if the cluster has such a network. */
   readonly routed?: boolean | undefined
 }
 
-/** Checks the options, and packs this skein. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+/**
+ * Validates the options, and packages the running version of skein for upload.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
 export async function prepareInstall(o: InstallOptions, chosen: ServerPlanInput['chosen']) {
   const { settings = {}, node, nodeMirror, nodeSha256 } = o
   const expect = (option: string, got: string | undefined, form: RegExp, expected: string): void => {
@@ -73,7 +79,7 @@ async function checksumOf(node: string): Promise<string> {
   return hash.digest('hex')
 }
 
-/** Brings Docker, WireGuard, Node and skein. No peer is affected yet. */
+/** Installs Docker, WireGuard, Node and skein as needed. A running peer is not affected yet. */
 export async function bringSoftware(
   server: InspectedServer,
   work: ServerWork,
@@ -93,9 +99,10 @@ export async function bringSoftware(
 }
 
 /**
- * Writes the server's files, and starts its peer if the plan says so. If a running peer refuses its new files, it gets the old
- * ones back.
- * @param first For the first start: the join string, or a step that fills the directory of a founder.
+ * Writes the server's files, and starts its peer if the plan requires it. If a running peer fails to restart with the new files,
+ * the old ones are restored.
+ * @param first For the first start: the join string, or a step that fills the data directory of the server that bootstraps the
+ * cluster.
  */
 export async function configureServer(
   server: InspectedServer,
@@ -107,7 +114,8 @@ export async function configureServer(
   if (work.isNew || info.unit === undefined) await prepareDirectory(server, work.asideAs)
   await enableWireGuard(server, work.routing)
   const firstStart = { [serverPaths.firstStart]: changeEnv('', { SKEIN_JOIN: first.join ?? null }) }
-  // Both files come before the unit, so that an interrupted run neither forgets the restart nor founds a cluster.
+  // Both files are written before the unit, so that an interruption neither loses the pending restart nor bootstraps a cluster by
+  // accident.
   if (start === 'restart') await writeFiles(shell, { [serverPaths.dueRestart]: '' })
   if (start === 'join') await writeFiles(shell, firstStart)
   if (folder !== info.current || Object.keys(files).length > 0) await switchTo(server, folder, files)

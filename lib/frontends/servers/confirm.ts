@@ -2,8 +2,9 @@ import { SkeinError } from '../../base/errors.js'
 import { invokeCallback, warnProcess } from '../../base/user-code.js'
 
 /**
- * Asks the app's `confirm`. A falsy result declines. A callback that only prints the plan returns undefined, which is no reason to
- * remove a server, and lets other changes go on.
+ * Passes the plan to the caller's `confirm` callback, and returns whether to proceed. A falsy result declines, except for
+ * undefined, which a callback returns if it only prints the plan. That is an error for a removal, and a warning for other
+ * changes.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, or what `confirm` throws
  */
 export async function isConfirmed<Plan>(

@@ -1,4 +1,7 @@
-/** What one server must look like, and how that differs from what it has. Pure. */
+/**
+ * The first stage of planning `skein server add` and `install`. For each inspected server it computes a draft: the desired name,
+ * address, flags and version, the files that differ, and how to start the peer. Pure.
+ */
 import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Node } from '../../protocol/contract/nodes.js'
@@ -13,7 +16,7 @@ export type KnownNode = Pick<Node, 'id' | 'name' | 'role' | 'becoming' | 'state'
 
 export interface ServerPlanInput extends NodeOptions {
   readonly servers: readonly ServerInfo[]
-  /** Undefined if the first server founds a cluster. `nodes` is undefined while no leader can list them. */
+  /** Undefined if the first server bootstraps a cluster. `nodes` is undefined while there is no leader to list them. */
   readonly cluster:
     | { readonly id: string | undefined; readonly nodes: readonly KnownNode[] | undefined; readonly isRouted?: boolean }
     | undefined
@@ -54,7 +57,10 @@ export interface ServerDraft extends NodeIdentity {
   readonly files: Readonly<Record<string, string>>
   /** Where the directory of a removed node goes. */
   readonly asideAs: string | undefined
-  /** A member joins if its certificate has expired. It stays the same node. */
+  /**
+   * How to start the peer: bootstrap a cluster (`found`), join one, start a stopped peer (`resume`), restart it, or leave it
+   * alone. An existing worker joins again if its certificate has expired, and stays the same node.
+   */
   readonly start: 'found' | 'join' | 'resume' | 'restart' | undefined
 }
 
@@ -74,7 +80,7 @@ export function draftServers(planInput: ServerPlanInput): ServerDraft[] {
   const { servers, cluster } = planInput
   const members = servers.filter((info) => isMember(info, cluster))
   const installed = members.filter(({ unit }) => unit !== undefined)
-  // New servers take their settings and their port from the model.
+  // New servers copy their settings and port from an installed server, the `model`. A manager is preferred.
   const model = installed.find(({ identity }) => identity?.role === 'manager') ?? installed[0]
   const names = new Set([...realNodes(planInput), ...members.flatMap(({ identity }) => identity ?? [])].map(({ name }) => name))
   return servers.map((info) => {
@@ -179,7 +185,7 @@ function newIdentity(
   return { name, address: address === undefined ? undefined : (parseHostPort(address) ?? { host: address, port }) }
 }
 
-/** Rented servers often share a host name. */
+/** Derives an unused node name from the host name, which rented servers often share. */
 function freeName(hostname: string, names: ReadonlySet<string>, count = 1): string {
   const base = /[a-z\d][\w-]{0,49}/i.exec(hostname)?.[0] ?? 'server'
   const name = count === 1 ? base : `${base}-${count}`

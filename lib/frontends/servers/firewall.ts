@@ -1,11 +1,11 @@
-/** The rules of ufw that a peer needs, and connection attempts that find other firewalls. */
+/** Manages the ufw rules that a server's peer needs, and probes ports to detect other firewalls. */
 import { execFile } from 'node:child_process'
 import { connect } from 'node:net'
 import { promisify } from 'node:util'
 import { formatHostPort, type HostPort } from '../../base/host-port.js'
 import { type Shell, type SshOptions, sshArguments } from './ssh.js'
 
-/** A firewall that drops packets costs this wait. A lost packet is sent again after 1 s and after 3 s. */
+/** The timeout of a probe, which elapses if a firewall drops the packets. It allows for TCP retransmissions after 1 s and 3 s. */
 const dialSeconds = 5
 
 /**
@@ -62,7 +62,10 @@ export async function deleteRules(shell: Shell, present: readonly string[], sour
   if (args.length > 0) await shell.run('set -f; for rule; do ufw delete $rule; done', { args })
 }
 
-/** The addresses that the server cannot dial. By default a refusal counts as a response, because no peer may listen there yet. */
+/**
+ * Returns the addresses that the server cannot reach. By default a refused connection counts as reachable, because the peer may
+ * not be listening yet.
+ */
 export async function unreachableAddresses(
   shell: Shell,
   addresses: readonly HostPort[],

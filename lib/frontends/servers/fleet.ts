@@ -1,4 +1,7 @@
-/** Reaches the servers of a cluster, and the cluster through them. */
+/**
+ * Types and helpers shared by the `skein server` commands, which run on the user's machine: opening SSH sessions to the servers,
+ * locking them, connecting to the cluster through them, and waiting for changes.
+ */
 import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -61,7 +64,7 @@ export interface ServerChange {
 
 /** Each server costs two ssh processes. */
 const targetsMax = 200
-/** For a node to join, vote or leave. A manager's first snapshot may be large. */
+/** The time limit for a node to join, become a voter or leave. A new manager's first Raft snapshot may be large. */
 const waitMaxMs = 180_000
 /** A longer wait is announced with its reason. */
 const quietMs = 10_000
@@ -73,7 +76,7 @@ export async function openServers(targets: readonly string[], o: SshOptions) {
   for (const target of targets) parseTarget(target)
   const opened: AsyncDisposable[] = []
   const failures = new Map<string, unknown>()
-  // Only one ssh can ask on the terminal, so each first tries without questions.
+  // Only one ssh process at a time can prompt on the terminal, so each target is first tried without prompts.
   const [prompting, limit] = [limitConcurrency(1), limitConcurrency(16)]
   const open = async (target: string): Promise<InspectedServer> => {
     const shell = await openShell(target, { ...o, mayPrompt: false }).catch((error: unknown) => {
@@ -95,11 +98,12 @@ export async function openServers(targets: readonly string[], o: SshOptions) {
 }
 
 /**
- * Claims the servers until the logins end, so a killed run leaves no claim. Every run takes them in the same order, so one wins.
+ * Locks the installed servers against other `skein server` commands. A lock lasts as long as its SSH session, so a killed command
+ * leaves none behind. Every command locks in the same order, so that one of them gets all the locks.
  * @throws {SkeinError} ERR_SKEIN_SERVER (reason `busy`)
  */
 export async function claimServers(servers: readonly InspectedServer[]): Promise<void> {
-  // A process id may be used again, so the claim also has the time at which the process began.
+  // Process ids are reused, so the lock also records the process's start time.
   const script = `began() { sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | grep -v ^Z | cut -d ' ' -f 20; }
     exec 9>>"$1"; flock 9; read -r pid time <"$1" || true
     if [ -n "$time" ] && [ "$(began "$pid")" = "$time" ]; then echo "$pid"; else echo "$2 $(began "$2")" >"$1"; fi`
@@ -128,7 +132,7 @@ export function connectTo(
     : connectThroughSsh({ connect: url, targets, sshConfig, mayPrompt, signal })
 }
 
-/** A key that names the present managers still works when the first ones are gone. */
+/** Puts the current managers' addresses into an access key, so that it still works when the original managers are gone. */
 export function withManagers(url: string, nodes: readonly Node[]): string {
   const addresses = nodes.filter(({ role }) => role === 'manager').map(({ address }) => address)
   return isAccessString(url) && addresses.length > 0 ? formatAccessString({ ...parseAccessString(url), addresses }) : url

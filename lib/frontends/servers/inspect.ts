@@ -1,4 +1,7 @@
-/** Finds out what a server has. It changes nothing. */
+/**
+ * Gathers the facts about a server that the `skein server` commands plan from: its OS, Docker, addresses, firewall, and any
+ * existing skein installation. It runs only read-only shell commands.
+ */
 import * as v from 'valibot'
 import { commandText } from '../../base/text/command-text.js'
 import { ownMark } from '../../model/legacy-text/markers.js'
@@ -24,7 +27,10 @@ export interface ServerInfo {
   readonly hasGlibc: boolean
   /** `foreign`: an engine that the unit cannot use or start, such as a snap. */
   readonly docker: 'running' | 'stopped' | 'missing' | 'foreign'
-  /** The address at which ssh has arrived, and the sources of the default routes. The best for other servers is the first. */
+  /**
+   * The local address of the SSH connection, and the source addresses of the default routes. The first is the best one for other
+   * servers to use.
+   */
   readonly addresses: readonly string[]
   /** The addresses of all its network interfaces. */
   readonly interfaces: readonly string[]
@@ -38,19 +44,19 @@ export interface ServerInfo {
   readonly networkTools: readonly string[]
   /** Whether the kernel has WireGuard, or can load it. */
   readonly hasWireGuardModule: boolean
-  /** The programs of Node that can be copied. */
+  /** The Node executables on the server that can be copied. */
   readonly nodes: readonly { readonly version: string; readonly path: string }[]
   /** The folders in /opt/skein, and the one that `current` leads to. */
   readonly folders: readonly string[]
   readonly current: string | undefined
-  /** The name of the installed parcel of acme-client. */
+  /** The name of the installed acme-client tarball. */
   readonly acme: string | undefined
   /** By path, the files that skein writes. A missing file is empty. */
   readonly files: Readonly<Record<string, string>>
   readonly isRestartDue: boolean
   readonly dir: string
   readonly unit: SystemdUnit | undefined
-  /** Set once a peer has begun to join or found a cluster here. `cluster` is empty until it has joined. */
+  /** Set once a peer has begun to join or bootstrap a cluster here. `cluster` is empty until it has joined. */
   readonly identity: Readonly<Record<'cluster' | 'node' | 'name' | 'role' | 'address', string>> | undefined
 }
 
@@ -203,7 +209,7 @@ function chooseUnit(target: string, text: string) {
   throw serverError(target, 'unit', `several units run a peer: ${all.map(({ name }) => name).join(', ')}; enable exactly one`)
 }
 
-/** Prints the package's folder, its version and its Node. */
+/** A script that prints the folder, version and Node executable of a skein that npm installed. */
 function manualQuestion(program: readonly string[], path: string | undefined): string {
   const node = program.find((word) => word.endsWith('/node')) ?? 'node'
   return `set -e; set -- ${commandText([program.at(-1) ?? '', node, path ?? ''])}; PATH=$3\${3:+:}$PATH
@@ -211,7 +217,10 @@ function manualQuestion(program: readonly string[], path: string | undefined): s
     "$2" -p 'require(process.argv[1]).version + "\\n" + process.execPath' "$root/package.json"`
 }
 
-/** Only a host without any trace of an engine gets one, because a second engine would take over the socket's path. */
+/**
+ * Classifies the host's Docker. It is `missing`, and so gets installed, only if there is no trace of an engine, because a second
+ * engine would take over the socket's path.
+ */
 export function dockerState(host: Record<'dockerGroup' | 'dockerd' | 'dockerSnap' | 'dockerState', string>) {
   const group = host.dockerGroup
   if (group !== '' && group !== 'docker\n') return 'foreign'

@@ -1,4 +1,7 @@
-/** `server install`: one machine's part of `server add`, for cloud-init and Ansible. */
+/**
+ * `skein server install`: installs skein on the local machine, as `server add` does over SSH. It is meant for cloud-init and
+ * Ansible.
+ */
 
 import { runWithOptions } from '../../model/call-warnings.js'
 import { connect } from '../../peer/client/connect.js'
@@ -15,7 +18,7 @@ import { localShell } from './ssh.js'
 
 /** The options of `installServer`. A machine without a peer needs either `found` or `join`. */
 export interface InstallServerOptions extends InstallOptions {
-  /** Founds a new cluster. */
+  /** Bootstraps a new cluster. */
   readonly found?: boolean | undefined
   /** The join string of a manager or a worker. */
   readonly join?: string | undefined

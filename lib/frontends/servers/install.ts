@@ -1,4 +1,7 @@
-/** The steps that change one server. Each may be interrupted, and may be repeated. */
+/**
+ * The shell scripts that install, switch, start and uninstall skein on one server. Each step is safe to interrupt and to repeat.
+ * Every version has its own folder with a private Node, and the symbolic link `current` selects one.
+ */
 import { createReadStream } from 'node:fs'
 import { commandText } from '../../base/text/command-text.js'
 import { clusterLabel } from '../../model/data/volume.js'
@@ -9,9 +12,9 @@ import type { SkeinBuild, Tarball } from './tarball.js'
 import { serverPaths, type UnitSetup, unitFiles } from './unit.js'
 
 const part = `${serverPaths.versions}/.part`
-/** The script of an interrupted run may still be at work. */
+/** Takes a lock, because a script from an interrupted command may still be running. */
 const locked = 'exec 9>/run/skein.lock; flock 9'
-/** A folder gets its name only when it is complete and on the disk. */
+/** A folder is built in the staging directory, and renamed only when it is complete and synced to disk. */
 const inPart = `${locked}; mkdir -p ${part}; cd ${part}`
 const finishPart = `chmod -R u=rwX,go=rX .; sync -f .; cd /; [ -e "$1" ] || mv ${part} "$1"; rm -rf ${part}; sync -f "$1"`
 
@@ -73,7 +76,7 @@ function logged(what: string, log: string, script: string): string {
     } </dev/null >>${log} 2>&1`
 }
 
-/** Puts this skein and a Node beside the other versions, unless they are there. The peer is not affected. */
+/** Installs this build of skein and a Node in a new version folder, unless that exists. The running peer is not affected. */
 export async function uploadRelease(
   { shell, info }: InspectedServer,
   { skein }: SkeinBuild,
@@ -103,7 +106,10 @@ export async function uploadRelease(
   await unpack(shell, skein, `${serverPaths.versions}/${folder}`, check)
 }
 
-/** Every version finds the package there, so an upgrade from a laptop without it cannot lose it. */
+/**
+ * Installs acme-client in a `node_modules` that all versions share, so that an upgrade from a machine without the package does
+ * not lose it.
+ */
 export async function uploadAcme({ shell }: InspectedServer, acme: Tarball): Promise<void> {
   const modules = `${serverPaths.versions}/node_modules`
   await shell.run(`${locked}; rm -rf ${part}; mkdir -p ${modules}`)
@@ -153,7 +159,7 @@ export async function switchTo(
   await writeFiles(shell, files)
 }
 
-/** Replaces the files in their order, each at once. Their texts travel on stdin, because they may hold secrets. */
+/** Replaces the files in order, each atomically. Their contents are sent on stdin, because they may contain secrets. */
 export async function writeFiles(shell: Shell, files: Readonly<Record<string, string>>): Promise<void> {
   const modeOf = (path: string) => (path === serverPaths.command ? 755 : path.startsWith('/etc/skein.') ? 600 : 644)
   const lines = Object.entries(files).map(([path, text]) => `${modeOf(path)} x${Buffer.from(text).toString('base64')} ${path}\n`)

@@ -1,4 +1,6 @@
-/** `server ls`: the servers of a context, beside the nodes of its cluster. */
+/**
+ * `skein server ls`: lists a saved context's servers, combining what each reports over SSH with the cluster's record of its node.
+ */
 
 import { copyInput } from '../../base/copy.js'
 import { messageOf } from '../../base/errors.js'
@@ -31,7 +33,7 @@ export interface ListedServer {
   readonly why: string
 }
 
-/** Asks each server and the cluster. It also responds while servers or the cluster are down. */
+/** Queries each server and the cluster. It also works while servers or the cluster are down. */
 export async function listServers(
   inputOptions: SshOptions & { readonly context: ServerContext },
 ): Promise<readonly ListedServer[]> {

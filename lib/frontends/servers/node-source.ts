@@ -1,4 +1,7 @@
-/** Chooses the Node that a version of skein gets for itself. Pure. */
+/**
+ * Chooses where a server gets the private Node.js that is installed with each version of skein: a file from the user, a copy of
+ * one on the server, or a download. Pure.
+ */
 import { passedEndOfLife } from '../../model/nodes/node-releases.js'
 import type { ServerInfo } from './inspect.js'
 import { serverPaths } from './unit.js'
@@ -44,7 +47,7 @@ export function compareVersions(a: string, b: string): number {
   return a.localeCompare(b, 'en', { numeric: true })
 }
 
-/** With `node`, the options must have its checksum, as `prepare` returns them. */
+/** If `node` is set, the options must include its checksum, as `prepareInstall` returns them. */
 export function nodeSource(host: Host, { node, nodeMirror, nodeSha256 }: NodeOptions): NodeSource {
   const custom = { sha256: nodeSha256 ?? '', version: undefined, label: nodeSha256?.slice(0, 10) ?? '' }
   if (node !== undefined) return { type: 'file', from: node, ...custom }

@@ -1,4 +1,8 @@
-/** Decides what `server add` and `server install` do on each server, and what forbids it. Pure. */
+/**
+ * Plans `skein server add` and `install`: the steps for each server, notes for the user, and the problems that block the plan. It
+ * adds firewall rules and promotions to each server's draft, which is its desired state. The start mode `found` bootstraps a
+ * cluster. Pure.
+ */
 import { formatHostPort } from '../../base/host-port.js'
 import { commandText } from '../../base/text/command-text.js'
 import { formatMemory } from '../../base/text/size-text.js'
@@ -20,7 +24,7 @@ export interface ServerWork extends ServerDraft {
 }
 
 const megabyte = 1024 ** 2
-/** Node and skein, with Node's archive; a peer's first log; the packages of Docker. */
+/** The disk space needed for Node and skein including Node's archive, for a new peer's log, and for Docker's packages. */
 const needed = { versions: 250 * megabyte, dir: 200 * megabyte, docker: 600 * megabyte }
 
 /** `works` are in the order of the servers. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for settings that a peer would refuse */
@@ -64,9 +68,9 @@ export function planServers(planInput: ServerPlanInput) {
   }
 }
 
-/** Why a node that none of the servers runs forbids the plan. */
+/** Returns an error if this node, which is on none of the inspected servers, blocks the plan. */
 function conflictWith({ name, role, address }: KnownNode, works: readonly ServerWork[]) {
-  // Beside its dead node, a reinstalled server would get another name, and the dead node would keep its vote.
+  // While its old node still exists, a reinstalled server would get another name, and the dead node would keep its vote.
   const heir = works.find((work) => work.isNew && work.address && formatHostPort(work.address) === address)?.info.target
   if (heir !== undefined) {
     const hint = `if you have reinstalled the server, first run ${commandText(['skein', 'server', 'rm', heir])}`

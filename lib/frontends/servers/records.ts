@@ -1,4 +1,7 @@
-/** Pairs ssh targets with nodes, so that a server is one record under either name. Pure. */
+/**
+ * Matches SSH targets (`user@host`) with cluster nodes, so that the `skein server` commands can find a server by either name.
+ * Pure.
+ */
 import { parseHostPort } from '../../base/host-port.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { ServerContext } from './fleet.js'
@@ -13,7 +16,10 @@ export interface ServerRecord {
   readonly node: Node | undefined
 }
 
-/** One record for each target. A server's own identity decides, then what the context remembers, and last a guess. */
+/**
+ * One record for each target. Its node comes from the server's identity file, or else from the id saved in the context, or else
+ * from a guess.
+ */
 export function recordsOf(
   { targets, nodes: remembered = {} }: Omit<ServerContext, 'connect'>,
   servers: readonly { readonly info: ServerInfo }[],

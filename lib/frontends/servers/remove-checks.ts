@@ -1,4 +1,7 @@
-/** Asks the cluster whether it can do without the servers that `server rm` names. Changes nothing. */
+/**
+ * The safety checks of `skein server rm`: whether the cluster keeps its quorum, stays connected and can still run its services
+ * without the leaving servers. A successor is a worker that is promoted to replace a leaving manager. The checks change nothing.
+ */
 
 import { isSkeinError } from '../../base/errors.js'
 import { linesOfFates } from '../../model/data/fate-lines.js'
@@ -92,7 +95,7 @@ function quorumBlockers(removal: ServerRemoval, { voters, reachable }: Status['q
   if (leaving[0] === undefined) return []
   const isUp = (node: Node | undefined) => node?.state === 'ready'
   const staying = removal.staying.filter(isVoter)
-  // Raft misses a manager some seconds before its node is marked as down.
+  // Raft notices an unreachable manager some seconds before its node is marked as down.
   const absentLeavers = leaving.filter(({ node, info }) => !isUp(node) || !info?.unit?.isActive)
   const away = staying.filter(({ state }) => state === 'down').map(({ name }) => name)
   const missing = Math.max(away.length, voters - reachable - absentLeavers.length)

@@ -1,4 +1,7 @@
-/** Decides what `server rm` does, and what forbids it. Pure. */
+/**
+ * Plans `skein server rm`: the steps for each leaving server, and the errors that block the removal, such as a volume whose data
+ * is on (bound to) that server. The context is the cluster's saved credential and list of SSH targets. Pure.
+ */
 
 import { messageOf } from '../../base/errors.js'
 import { parseHostPort } from '../../base/host-port.js'
@@ -45,7 +48,10 @@ export function removalBlockers(removal: ServerRemoval): unknown[] {
   })
 }
 
-/** A removal that was interrupted has passed the check of the data, and has disabled a unit. */
+/**
+ * Whether `--purge` would delete data without the cluster being available to list it. A disabled unit is taken as a sign of an
+ * interrupted removal, which has already passed the data check.
+ */
 function isBlindPurge({ cluster, leavers, purge, force }: ServerRemoval): boolean {
   return purge && !force && cluster === undefined && leavers.every(({ info, isKnown }) => isKnown && info?.unit?.isEnabled)
 }

@@ -1,4 +1,7 @@
-/** `server rm`: takes servers out of their cluster, and uninstalls skein. */
+/**
+ * `skein server rm`, which runs on the user's machine. It checks that the cluster can spare the servers, drains and removes their
+ * nodes, and uninstalls skein over SSH.
+ */
 import { parseHostPort } from '../../base/host-port.js'
 import { notifyListener } from '../../base/user-code.js'
 import { runWithOptions } from '../../model/call-warnings.js'
@@ -68,7 +71,8 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   const leaving = recordsFor(named, lookedUp)
   const rest = stock.filter((each) => !leaving.some((other) => isSameServer(each, other))).map(({ target }) => target)
   const stayers = rest.flatMap((target) => serverOf(target) ?? [])
-  // An interrupted removal of the last servers has left no cluster to ask. But the context may lack the other managers.
+  // An interrupted removal of the last servers leaves no cluster to connect to. Still try, because there may be managers that the
+  // context does not list.
   const mayBeOver = stored.length > 0 && rest.length === 0 && !hasQuorum(stored.map((target) => serverOf(target)?.info))
   const connecting = context && connectTo({ ...context, targets: stayers.length > 0 ? rest : stored }, o)
   await using connected = await (mayBeOver ? connecting?.catch(() => undefined) : connecting)
@@ -148,10 +152,11 @@ async function leaveCluster(
 ) {
   const active = removal.leavers.flatMap(({ node }) => (node?.availability === 'active' ? node.id : []))
   try {
-    // No task may move to a server that leaves next. Data may have been bound while the plan was on the screen.
+    // Pause all leaving nodes, so that no task moves to one of them. Then check again, because a volume may have been placed
+    // there while the user was reading the plan.
     for (const id of active) await client.nodes.pause(id)
     throwIfAny(removalBlockers({ ...removal, ...(await dataOf(client)) }))
-    // Now the cluster's plans count on none of these servers.
+    // With the nodes paused, the drain plans no longer place tasks on any of them.
     for (const leaver of removal.leavers) throwIfAny((await checkDrain(client, leaver, removal)).blockers)
     // All tasks move before any node is removed, so that a failure leaves every server in the cluster.
     for (const leaver of removal.leavers) await moveTasks(client, leaver, removal, o)
@@ -201,7 +206,7 @@ async function leave(
   o: RemoveOptions,
 ): Promise<void> {
   if (node.state !== 'down') {
-    // The server that has left before may have held the second copy of an image or of sent files.
+    // The previously removed server may have held the second replica of an image or of uploaded files.
     await retryUntil(target, 'each stored image and file has a second replica', o, async () => {
       const { findings } = await client.doctor({ node: node.id })
       return !findings.some(

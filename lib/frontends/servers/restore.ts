@@ -1,4 +1,7 @@
-/** `server add --restore`. This machine reads the target, so the servers get neither its credentials nor the passphrase. */
+/**
+ * `skein server add --restore`: bootstraps a cluster from an off-site backup, which the code calls a "run". The user's machine
+ * reads the backup storage, so the servers get neither its credentials nor the passphrase.
+ */
 import { systemClock } from '../../base/system.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
 import { backupRunInfoOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
@@ -9,7 +12,7 @@ import type { RestoreVolumesOptions } from '../../protocol/contract/data/rebuild
 import type { InspectedServer } from './inspect.js'
 import { type Shell, serverError } from './ssh.js'
 
-/** The off-site run from which `addServers` founds the cluster. */
+/** The off-site backup from which `addServers` bootstraps the cluster. */
 export interface RestoreServersOptions extends Omit<RunSource, 'signal'>, Pick<RestoreVolumesOptions, 'onProgress'> {
   /** Keeps services, schedules, ACME and the webhook paused until `rebuild.endRehearsal`. Default false. */
   readonly rehearse?: boolean | undefined
@@ -21,8 +24,9 @@ export interface RestoreServersOptions extends Omit<RunSource, 'signal'>, Pick<R
 export type FoundingBackup = Awaited<ReturnType<typeof openFounding>>
 
 /**
- * Opens the run, before any server is changed. Servers that have a cluster must have got it from an earlier call.
- * @throws {SkeinError} ERR_SKEIN_SERVER, and the errors of opening a run
+ * Opens the backup before any server is changed. If the servers already belong to a cluster, it must come from an earlier attempt
+ * at the same restore.
+ * @throws {SkeinError} ERR_SKEIN_SERVER, and the errors of opening a backup
  * @internal
  */
 export async function openFounding(

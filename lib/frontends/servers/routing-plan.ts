@@ -1,4 +1,7 @@
-/** Decides what a server needs for routed networks. Pure. */
+/**
+ * Plans the packages and boot file that a server needs for routed networks, which use WireGuard to make each container's address
+ * work on every node. Pure.
+ */
 import { parseHostPort } from '../../base/host-port.js'
 import type { ServerInfo } from './inspect.js'
 import { flagValue } from './settings.js'
@@ -40,7 +43,10 @@ export function* routingSteps({ packages, bootFile }: RoutingWork): Generator<st
   if (bootFile === serverPaths.wireGuardSockets) yield `create /run/wireguard for wireguard-go, now and at boot (${bootFile})`
 }
 
-/** A server that skein cannot prepare stops only a run that has asked for routed networks. */
+/**
+ * A server whose packages skein cannot install blocks the command only if `--routed` was given. If the cluster merely uses routed
+ * networks, it yields a note.
+ */
 export function routingBlockers(servers: readonly ServerInfo[], need: RoutingNeed | undefined) {
   const errors = servers
     .filter((info) => !info.isDebian && missingPackages(info).length > 0)

@@ -1,4 +1,7 @@
-/** Prepares a server for routed networks. The peer's unit stays as it is, so nothing restarts. */
+/**
+ * Sets up WireGuard on a server for routed networks, on which each container's address works on every node. The peer's systemd
+ * unit is unchanged, so nothing restarts.
+ */
 import { isSkeinError } from '../../base/errors.js'
 import { ownMark } from '../../model/legacy-text/markers.js'
 import { routedLevel } from '../../model/routed/network.js'

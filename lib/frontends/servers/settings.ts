@@ -1,4 +1,7 @@
-/** The flags of `skein up` and the variables that all servers of a cluster share. Pure. */
+/**
+ * Validates and edits the `skein up` flags and environment variables that `skein server` applies to all servers of a cluster.
+ * Pure.
+ */
 import { resolvePeerOptions } from '../../peer/options.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import { sharedFlags } from './shared-flags.js'
@@ -79,7 +82,7 @@ export function webPorts(flags: readonly string[]): [number, number] {
 
 /** Changes a unit's flags. Flags that already have their value keep their place, so that a second run changes nothing. */
 export function changeFlags(flags: readonly string[], changes: NonNullable<ServerSettings['flags']>): readonly string[] {
-  // Without its authority, no other flag of ACME is valid.
+  // Without `--acme-directory`, no other ACME flag is valid.
   const dropsAcme = changes['acme-directory'] === null
   let groups = groupsOf(flags).filter(({ name }) => !(dropsAcme && name.startsWith('acme-')))
   for (const [name, input] of Object.entries(changes)) {

@@ -22,9 +22,9 @@ export interface SshOptions {
 export interface Shell {
   /** The target, as messages name it. */
   readonly target: string
-  /** The server's address at which ssh has arrived. */
+  /** The server's own address on the SSH connection. */
   readonly arrival?: string | undefined
-  /** The server's process that ends with this login. */
+  /** The pid of a process on the server that exits when this SSH session ends. */
   readonly pid?: string | undefined
   /**
    * Runs the script with `sh -e`, and returns its stdout. `args` are its `$1` and so on. Secrets belong in `input`, its stdin.
@@ -51,7 +51,7 @@ export function parseTarget(target: string): { user: string | undefined; host: s
   const [six, port] = [bracketed ?? bare, digits === undefined ? undefined : Number(digits)]
   const host = six !== undefined && isIPv6(six) ? six : name
   if (host !== undefined && port !== 0 && (port ?? 0) <= 65_535) return { user, host, port }
-  // A join string or a password in the wrong place must not be repeated.
+  // Do not echo text that may be a misplaced join string or password.
   const got = /:.*@/s.test(target) ? 'other text' : JSON.stringify(target.slice(0, 80))
   const message = `target: expected user@host, user@host:port, user@[IPv6]:port or an alias of ssh's config, got ${got}`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'target' })

@@ -1,4 +1,4 @@
-/** Packs this process's own skein for a server, with its dependencies from wherever npm has put them. */
+/** Packages the running installation of skein and its npm dependencies as a tarball, for upload to a server. */
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -23,8 +23,8 @@ export interface SkeinBuild {
 }
 
 /**
- * Sources, maps, types, skein's CommonJS build, and native code that was built for another system. The digest is then the same on
- * every laptop.
+ * Files to leave out: sources, source maps, types, skein's CommonJS build, and native code built for another system. Without
+ * them, the digest is the same on every laptop.
  */
 const unneeded =
   /\.(?:map|[cm]?ts|cc|h)$|^dist\/npm\/(?:types|.*\.cjs)$|^build\/(?:Release|Debug|Makefile|.*\.(?:mk|gypi|Makefile)$)|^prebuilds\/(?!linux-(?:x64|arm64))|(?:^|\/)\./
@@ -59,7 +59,10 @@ function pack(root: string, parts: readonly string[]): Tarball {
   return { name, archive: () => (archive ??= gzipSync(tar)) }
 }
 
-/** By its location in the parcel, the folder of each package. Optional dependencies stay behind, because they hold native code. */
+/**
+ * Maps each package's path in the tarball to its folder on disk. Optional dependencies are left out, because they contain native
+ * code.
+ */
 function layOut(root: string): ReadonlyMap<string, string> {
   const locations = new Map([['.', root]])
   for (const [location, from] of locations)

@@ -1,4 +1,7 @@
-/** Connects a client through `ssh -W`, so that the peers' port stays closed to it. No local port is opened. */
+/**
+ * Connects a client to a cluster through `ssh -W`, so that the peers' port need not be reachable from the client's machine. No
+ * local port is opened.
+ */
 import { spawn } from 'node:child_process'
 import { Duplex } from 'node:stream'
 import { whenAborted } from '../../base/async/abort.js'
@@ -27,7 +30,10 @@ export interface TunnelOptions extends SshOptions {
   readonly targets: readonly string[]
 }
 
-/** The head start of each server. A dead server costs this much; with less, a slow network causes needless logins. */
+/**
+ * How long to wait for one server before also trying the next. Each dead server adds this delay, but a shorter one would cause
+ * needless logins on a slow network.
+ */
 const headStartMs = 1_000
 /** For the login, and again for the peer's response. */
 const responseTimeoutMs = 10_000
@@ -35,7 +41,7 @@ const responseTimeoutMs = 10_000
 const promptMs = 120_000
 /** After all servers have failed, the client's dials of its remaining addresses get the same error for this long. */
 const sameFailureMs = 250
-/** The client knows at most this many starting points. */
+/** The most placeholder addresses that the client is given. Each stands for one SSH target. */
 const entriesMax = 7
 
 /**
@@ -100,7 +106,7 @@ class SshTransport implements Transport {
     throw invalidOption('listen', 'listen: a client listens nowhere', undefined)
   }
 
-  /** Tries the targets from one server, until one responds or the login fails. */
+  /** Tries each manager address in `targets` through the SSH server `target`, until one responds or the login fails. */
   async #through(target: string, targets: readonly string[], credentials: Credentials, ssh: SshOptions): Promise<Connection> {
     const errors: unknown[] = []
     for (const destination of targets) {
@@ -131,12 +137,14 @@ class SshTransport implements Transport {
 
 /** Starts `ssh -W`, which ends with the stream or with this process. `stderr` resolves once it has ended. */
 function forward(target: string, destination: string, ssh: SshOptions): { stream: Duplex; stderr: Promise<string> } {
-  // A refused forwarding is logged at INFO. As a master, this ssh would take the user's other sessions with it.
+  // ssh logs a refused forwarding only at INFO. It must not become a ControlMaster, because killing it would then end the user's
+  // other sessions.
   const settings = ['LogLevel=INFO', 'ControlMaster=no', `ConnectTimeout=${responseTimeoutMs / 1_000}`].flatMap((each) => [
     '-o',
     each,
   ])
-  // A group of its own spares ssh a Ctrl-C, after which a command still needs its connection. But it cannot prompt there.
+  // A separate process group shields ssh from Ctrl-C, after which the command still needs its connection. But a detached ssh
+  // cannot prompt.
   const detached = !ssh.mayPrompt && process.platform !== 'win32'
   const child = spawn('ssh', sshArguments(target, ssh, ['-W', destination, ...settings]), { detached })
   const kill = (): void => {

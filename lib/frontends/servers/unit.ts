@@ -9,7 +9,10 @@ export const serverPaths = {
   command: '/usr/local/bin/skein',
   dir: '/var/lib/skein',
   env: '/etc/skein.env',
-  /** Exists until the first start has succeeded. It holds the join string, or nothing on a founder. */
+  /**
+   * Exists until the first start has succeeded. It contains the join string, or is empty on the server that bootstraps the
+   * cluster.
+   */
   firstStart: '/etc/skein.join',
   /** Exists while the peer runs with older settings than its files have. */
   dueRestart: '/run/skein.restart',
@@ -20,7 +23,7 @@ export const serverPaths = {
   dropIn: (name: string) => `/etc/systemd/system/${name}.d/zz-skein.conf`,
 } as const
 
-/** What a unit and its drop-ins say. */
+/** The settings parsed from a unit and its drop-ins. */
 export interface UnitText {
   /** The words of `ExecStart` up to `up`. */
   readonly program: readonly string[]

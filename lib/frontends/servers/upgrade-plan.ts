@@ -1,4 +1,8 @@
-/** The decisions of `server upgrade`: its order, its gate, its hold, and the tasks that it restarts. Pure. */
+/**
+ * The decisions of `skein server upgrade`: the order of the servers, whether a node can safely restart now, and which tasks
+ * restart with it. A "hold" is a node label that stops the cluster's feature level from rising, so that servers can still return
+ * to the old version. Pure.
+ */
 import { holdLabel } from '../../model/level.js'
 import { type DialResult, evaluatePairs, failureTolerance } from '../../model/nodes/dials.js'
 import { type LoadSignals, overloadRemedy } from '../../model/nodes/overload.js'
@@ -18,11 +22,14 @@ export interface UpgradeCheckInput {
   readonly nodes: readonly Member[]
   readonly status: Pick<Status, 'quorum' | 'stale'>
   readonly findings: readonly Finding[]
-  /** Made through ssh, from each server to the managers that stay. */
+  /** The results of connection tests, run over SSH, from each server to the managers that stay up. */
   readonly dials: readonly DialResult[]
 }
 
-/** What a restarted peer needs in order to return, and the managers to carry on meanwhile. Containers and backups are not affected. */
+/**
+ * The `doctor` checks that matter for the peer to rejoin, and for the other managers to keep working meanwhile. Containers and
+ * backups are not affected by a restart.
+ */
 const restartChecks: readonly Finding['check'][] = ['quorum', 'nodes', 'addresses', 'certificates', 'clocks', 'log', 'disks']
 
 /**
@@ -68,8 +75,8 @@ export function upgradeRank({ role, raft, state }: Member, isBegun: boolean): nu
 }
 
 /**
- * Every release reads `5.0` as a hold at level 5. `skein level hold` writes `5` over it, and so makes the hold the user's.
- * A later run therefore knows an upgrade's hold from the label alone.
+ * The hold label's value when an upgrade sets it. Every release reads `5.0` as a hold at feature level 5, while
+ * `skein level hold` writes plain `5`. A later upgrade can therefore tell its own hold from the user's by the label alone.
  */
 export function ownHold(level: number): string {
   return `${level}.0`

@@ -1,4 +1,7 @@
-/** The part of `server upgrade` that prepares servers for routed networks, including those that need no new version. */
+/**
+ * The part of `skein server upgrade` that installs WireGuard and its firewall rules for routed networks, even on servers that
+ * need no new version. On a routed network, each container's address works on every node.
+ */
 import { messageOf } from '../../base/errors.js'
 import { parseHostPort } from '../../base/host-port.js'
 import type { KnownNode } from './draft.js'

@@ -1,4 +1,8 @@
-/** The steps of `server upgrade` on one server. The link `previous` marks a switch that is neither confirmed nor undone. */
+/**
+ * The steps of `skein server upgrade` on one server, run over SSH. A switch points the symbolic link `current` at another
+ * version's folder, and restarts the peer. The link `previous` exists until the switch is confirmed or undone, so an interrupted
+ * upgrade can resume.
+ */
 import { messageOf } from '../../base/errors.js'
 import type { InspectedServer } from './inspect.js'
 import { restartPeerUnit, setupOf, switchTo, writeFiles } from './install.js'
@@ -12,14 +16,14 @@ export interface RunningInstall {
   readonly folder: string | undefined
   /** The folder before an unconfirmed switch. */
   readonly previous: string | undefined
-  /** The `format` of the identity, which rises with the level. */
+  /** The `format` in the peer's identity.json, which rises with the cluster's feature level. */
   readonly format: number
   readonly killMode: string
 }
 
 const previousLink = `${serverPaths.versions}/previous`
 
-/** Waits for a restart that an interrupted run has left to systemd. */
+/** Reads what runs on the server. First waits for any systemd job, such as a restart from an interrupted upgrade. */
 export async function runningOn({ shell, info }: InspectedServer): Promise<RunningInstall> {
   const script = `set +e; show() { systemctl show -p "$2" --value "$1"; }
     for try in $(seq 400); do [ -n "$(show "$1" Job)" ] || break; sleep 1; done
@@ -73,7 +77,10 @@ export async function switchBack(server: InspectedServer, awaitReturn: () => Pro
   }
 }
 
-/** The unit itself may be what has failed, so the files that this run has found return as they were. */
+/**
+ * The unit files to restore. The new unit may be what failed, so the files found at the start of this upgrade are preferred to
+ * regenerated ones.
+ */
 function filesBefore({ info }: InspectedServer, previous: string): Record<string, string> {
   const found = info.current === previous ? info.files : {}
   return Object.fromEntries(Object.entries(unitFiles(setupOf(info, previous))).map(([path, text]) => [path, found[path] || text]))
@@ -84,7 +91,10 @@ export async function nodeVersionIn({ shell }: InspectedServer, folder: string):
   return (await shell.run('"$1/bin/node" -p process.versions.node', { args: [`${serverPaths.versions}/${folder}`] })).trim()
 }
 
-/** Deletes the other versions, except those that a process runs, names or has mounted. Returns those. */
+/**
+ * Deletes all versions but the current one, except those that a process runs, names or has mounted. Returns the versions kept for
+ * that reason.
+ */
 export async function removeOldVersions({ shell }: InspectedServer): Promise<string[]> {
   const script = `exec 9>/run/skein.lock; flock 9; cd ${serverPaths.versions}; rm -rf .old; [ ! -L previous ] || exit 0
     used=$(set +e; { readlink /proc/[0-9]*/exe /proc/[0-9]*/cwd; cat /proc/[0-9]*/cmdline /proc/[0-9]*/mountinfo; } 2>/dev/null |

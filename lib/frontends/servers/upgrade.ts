@@ -1,4 +1,8 @@
-/** `server upgrade`: switches one server at a time to this skein, its Node and its unit. */
+/**
+ * `skein server upgrade`, which runs on the user's machine. Over SSH, it switches one server at a time to this version of skein,
+ * with its Node and systemd unit. Meanwhile a label on the managers holds the cluster's feature level down, so that a server that
+ * fails can be switched back.
+ */
 import { randomBytes } from 'node:crypto'
 import { mkdir } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -61,7 +65,7 @@ export interface UpgradeOptions extends ChangeOptions, NodeOptions {
   readonly context: ServerContext
   /** Where the backup goes, on this machine. */
   readonly backup: string
-  /** Seals the backup. Default: a random one, which is written beside the backup as `BACKUP.passphrase`. */
+  /** Encrypts the backup. Default: a random passphrase, which is written next to the backup as `BACKUP.passphrase`. */
   readonly passphrase?: string | undefined
   /** Prepares the servers for routed networks, by installing WireGuard. That also happens if the cluster has such a network. */
   readonly routed?: boolean | undefined
@@ -79,17 +83,19 @@ interface Job extends InspectedServer {
 
 /** After a restart, `doctor` may need a minute to compare the clocks, and replaced tasks may need as long to start. */
 const upgradeGateMs = 150_000
-/** From the unit's start to the node's return. After 60 s the cluster replaces the kept containers. */
+/**
+ * How long a node may take to rejoin after its unit starts. After 60 s, the cluster replaces the containers that it left running.
+ */
 const returnMs = 45_000
-/** A peer that crashes within this time of its return counts as broken. */
+/** A peer that crashes within this time of rejoining counts as broken. */
 const trialMs = 5_000
 /** A version with its Node takes about 130 MiB, and its archives are unpacked on that disk. */
 const versionBytes = 300 * 2 ** 20
 
 /**
- * Backs up, holds the level, and switches the context's servers to this skein, one at a time and the leader last. A server that
- * does not return is switched back, and the call rejects. A second call goes on after an interruption.
- * A server that has this skein is still switched if its Node changes, or if its systemd unit is outdated.
+ * Backs up the cluster, holds its feature level, and switches the context's servers to this version of skein, one at a time and
+ * the leader last. A server that does not rejoin is switched back, and the call rejects. Call it again to resume after an
+ * interruption. A server that already has this version is still switched if its Node changes, or if its systemd unit is outdated.
  * @throws ERR_SKEIN_SERVER (reasons `gate`, `switched-back`, `downgrade` and others), ERR_SKEIN_UNREACHABLE
  */
 export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
@@ -268,7 +274,10 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
   }
 }
 
-/** A manager before 0.6.0 does not know who can dial whom, so the servers dial through ssh. */
+/**
+ * Returns the reasons why the node cannot safely restart now. Managers before 0.6.0 do not know which nodes can reach each other,
+ * so connections are tested from the servers over SSH.
+ */
 async function checkUpgradeGate(client: Client, { node }: Job, jobs: readonly Job[]): Promise<string[]> {
   const [{ findings }, { items: nodes }] = await Promise.all([client.doctor({ node: node.id }), client.nodes.list()])
   const next = nodes.find(({ id }) => id === node.id) ?? node
@@ -286,7 +295,10 @@ async function checkUpgradeGate(client: Client, { node }: Job, jobs: readonly Jo
   return restartBlockers({ next, nodes, status: await client.clusterStatus(), findings, dials })
 }
 
-/** Waits until the unit's present process has registered and has its vote, and then for its trial. */
+/**
+ * Waits until the unit's current process has registered and, for a voter, votes again. Then checks that it stays up for
+ * `trialMs`.
+ */
 async function awaitReturn(client: Client, job: Job, o: UpgradeOptions): Promise<void> {
   const { pid } = await runningOn(job)
   const hasEnded = async () => pid === undefined || (await runningOn(job)).pid !== pid
@@ -322,7 +334,10 @@ async function waitFor(
   }
 }
 
-/** Also ends an earlier run that was interrupted after its last switch. */
+/**
+ * Releases the feature level hold, and removes old versions. This also completes an upgrade that was interrupted after its last
+ * switch.
+ */
 async function finish(client: Client, jobs: readonly Job[], o: UpgradeOptions): Promise<string[]> {
   const { items } = await client.nodes.list()
   const own = items.filter((node) => holderOf(node) === 'upgrade')

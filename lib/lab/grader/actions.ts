@@ -1,4 +1,7 @@
-/** A schedule is a list of actions. A message that no action delivers is lost, and one that two actions deliver is duplicated. */
+/**
+ * The actions with which the grader (`skein lab check`) drives simulated servers that run a student's Raft. A schedule is a
+ * replayable list of actions. A message that no action delivers is lost, and one that two actions deliver is duplicated.
+ */
 import type { StudentRpc } from './rpc.js'
 
 /** Names a message by the action that sent it, so that the name stays valid when other actions are removed. */
@@ -16,7 +19,7 @@ export interface GraderMessage {
   readonly to: number
   readonly method: string
   readonly json: string
-  /** For a reply, that of its request. */
+  /** The parsed request. For a reply, the request that it responds to. */
   readonly rpc: StudentRpc
   /** The term in the message itself; 0 in an RPC that the paper does not have. */
   readonly term: number
@@ -55,7 +58,7 @@ export type LivenessTrial =
   | { readonly kind: 'settle'; readonly servers: readonly number[] }
   /** A server keeps receiving a message that must not hold back its election. */
   | { readonly kind: 'pester'; readonly message: MessageName }
-  /** A leader receives a message without a newer term, and must lead on. */
+  /** A leader receives a message without a newer term, and must remain the leader. */
   | { readonly kind: 'disturb'; readonly message: MessageName }
 
 export type GraderAction<Kind = GraderStep | LivenessTrial> = Kind & { readonly id: number }

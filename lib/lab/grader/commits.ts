@@ -1,12 +1,20 @@
+/**
+ * Part of the grader for students' Raft implementations. From messages and applied commands alone, it checks the commit rule and
+ * State Machine Safety. Submitted commands are numbered from 1, and 0 is a no-op. Section numbers refer to the Raft paper unless
+ * noted.
+ */
 import type { LeaderRecord } from './leaders.js'
 import type { ProtocolChecker } from './protocol-checker.js'
 import { commandOf, isFromLeader, numberOf, type StudentRpc, snapshotOf } from './rpc.js'
 import { formatStudentValue } from './show.js'
 import type { RunViolations } from './violations.js'
 
-/** The servers' state machines. Checks what they are given, and what leaders declare committed. */
+/**
+ * Tracks each server's state machine. Checks the commands and snapshots applied to it, and the indexes that leaders treat as
+ * committed.
+ */
 export class CommitChecker {
-  /** The latest command that any server has applied. Commands stand in every log in the order of their numbers. */
+  /** The latest command that any server has applied. Commands appear in every log in the order of their numbers. */
   latest = { number: 0, index: 0 }
   readonly #checker: ProtocolChecker
   readonly #violations: RunViolations
@@ -14,7 +22,7 @@ export class CommitChecker {
   readonly #applied = new Map<number, { readonly number: number; readonly by: number }>()
   /** The least that each follower's commitIndex can be. */
   readonly #leastCommitted = new Map<number, number>()
-  /** For each server and snapshot, the request that has brought it, if only deposed leaders have. */
+  /** Keyed by server and snapshot index: the request that delivered the snapshot, if only deposed leaders have sent it. */
   readonly #staleOffers = new Map<`${number} ${number}`, StudentRpc | undefined>()
   /** The requests that each server has received and not refused. */
   readonly #taken = new Map<number, Set<StudentRpc>>()
@@ -37,7 +45,8 @@ export class CommitChecker {
   arrived(id: number, rpc: StudentRpc, term: number): void {
     if (isFromLeader(rpc)) this.#taken.set(id, (this.#taken.get(id) ?? new Set<StudentRpc>()).add(rpc))
     const least = this.#leastCommitted.get(id) ?? 0
-    // Step 5 of appendEntries, taken by its letter, lowers commitIndex to the end of a short request. A snapshot may do the same.
+    // Read literally, step 5 of AppendEntries in the paper lowers commitIndex to the end of a short request. A snapshot may do
+    // the same.
     if (rpc.leaderCommit > least || rpc.kind === 'installSnapshot') this.#leastCommitted.set(id, Math.min(least, rpc.lastIndex))
     if (rpc.kind !== 'installSnapshot') return
     if (rpc.term >= term) this.mayRestore(id, rpc.index)
@@ -139,7 +148,8 @@ export class CommitChecker {
       return
     }
     checker.committed = index
-    // A leader may send entries before it stores them (thesis §10.2.1). It vouches for them when the majority needs its copy.
+    // A leader may send entries before it persists them (thesis §10.2.1). It must have persisted them once its own copy is needed
+    // for the majority.
     if (own !== undefined && this.#mayCommit(own, index) && holders(own, index) === checker.majority)
       checker.promises(checker.of(id), own.term, index)
   }

@@ -1,3 +1,8 @@
+/**
+ * The scripting API for the grader's scenarios, which test a student's Raft on simulated servers with ids from 1. Nothing happens
+ * unless a scenario asks for it: it delivers each message, and advances each server's clock. Every action is recorded so that a
+ * failure can be replayed.
+ */
 import { type Random, randomBelow, shuffle } from '../../base/random.js'
 import {
   type CrashPoint,
@@ -18,7 +23,10 @@ export interface FlowOptions {
   readonly exchangesMax?: number
 }
 
-/** Requests that stay pending on one path during a flow. A Raft that sends on every command would otherwise cost the square. */
+/**
+ * The most messages that `flow` keeps pending from one server to another. Without a limit, a Raft that sends on every command
+ * would take quadratic time.
+ */
 const backlogMax = 6
 /** Old requests that a server receives again, to make it show its term and its vote. */
 const redeliveriesMax = 4
@@ -94,12 +102,13 @@ export class ScenarioDirector {
     return this.pending((message) => message.from === from && to.includes(message.to) && message.replyTo === undefined)
   }
 
-  /** Later moves overlook the pending messages. A scenario can still deliver those that it has kept. */
+  /** Drops all pending messages. A scenario can still deliver those that it holds a reference to. */
   loseAll(): void {
     this.#pending = []
     this.#seen = this.sim.messages.length
   }
 
+  /** Runs the server's clock until it sends a request, such as a heartbeat or a vote request. */
   wake(server: number): GraderMessage[] {
     return this.perform({ kind: 'wake', server })
   }
@@ -116,6 +125,7 @@ export class ScenarioDirector {
     this.perform({ kind: 'snapshot', server })
   }
 
+  /** Gives these servers a healthy network and synchronised clocks, to test that they make progress. */
   settle(servers: readonly number[] = this.all): void {
     this.perform({ kind: 'settle', servers })
   }
@@ -152,7 +162,10 @@ export class ScenarioDirector {
     this.campaign(id)
   }
 
-  /** A Raft with a pre-vote may refuse it while it believes in a leader (§6). Waiting ends that belief, and changes no term. */
+  /**
+   * A Raft with pre-vote may refuse it if it has recently heard from a leader (§6). This lets that period expire, which changes
+   * no term.
+   */
   forgetLeader(ids: readonly number[]): void {
     const { preVoteMethod, timeoutMs } = this.sim.options
     if (preVoteMethod !== undefined) for (const id of ids) this.wait(id, loyalTimeouts * timeoutMs)
@@ -190,7 +203,7 @@ export class ScenarioDirector {
       (from === id && (rpc.kind === 'requestVote' || rpc.kind === 'other' || rpc.term < checker.of(to).term))
     this.loseAll()
     for (let attempt = 0; attempt < 6 && !this.leads(id, voters); attempt++) {
-      // Some Rafts refuse to vote while they believe in a leader (§6).
+      // Some Rafts refuse to vote if they have recently heard from a leader (§6).
       if (attempt === 3) for (const voter of voters) this.wait(voter, loyalTimeouts * options.timeoutMs)
       this.wake(id)
       this.flow(id, voters, { only, until: () => this.leads(id, voters) })

@@ -1,4 +1,7 @@
-/** Kills the process of a stage, with all that the student's code has started. Windows has no process groups. */
+/**
+ * Kills the child process that grades one stage of a student's Raft, along with any processes that the student's code started. On
+ * Windows, which has no process groups, it kills only that process.
+ */
 export function endGroup(pid: number): void {
   try {
     process.kill(process.platform === 'win32' ? pid : -pid, 'SIGKILL')

@@ -1,10 +1,13 @@
-/** Replaces time, chance, timers and output, so that a run depends only on its seed. This is no sandbox. */
+/**
+ * Replaces the global clocks, `Math.random`, timers and console output while the grader runs a student's Raft, so that a run
+ * depends only on its seed. This is not a security sandbox.
+ */
 import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers'
 import { promiseHooks } from 'node:v8'
 import type { RuleViolation } from './report.js'
 
-/** What the globals mean to the code that is running. */
+/** Implements the replaced globals for the student code that is currently running. */
 export interface GlobalsProvider {
   readonly nowMs: number
   random(): number
@@ -58,7 +61,7 @@ export function replaceGlobals(outside: GlobalsProvider): () => void {
   for (const name of ['setImmediate', 'queueMicrotask']) replace(globalThis, name, soon)
   for (const name of ['clearTimeout', 'clearInterval', 'clearImmediate'])
     replace(globalThis, name, (handle: unknown) => runtime().clearTimer(handle))
-  // Editors add an import from node:timers unasked.
+  // Patch `node:timers` too, because editors often auto-import from it.
   for (const name of timerFunctions) replace(timers, name, globalThis[name])
   syncBuiltinESMExports()
   // Node's own code needs the real one while it loads the file.

@@ -1,3 +1,7 @@
+/**
+ * The entry point of the grader behind `skein lab check`, which tests a student's Raft implementation. A stage is one group of
+ * scenarios, such as those for elections, run over a range of random seeds.
+ */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { endGroup } from './end-group.js'

@@ -1,3 +1,7 @@
+/**
+ * The messages between the parts of the Raft grader. `skein lab check` starts a child process for each stage (a group of test
+ * scenarios). There, a supervisor watches the worker thread that runs the student's code.
+ */
 import type { StageRequest, StageResult } from './report.js'
 
 /** What the process of one stage is asked to do. */

@@ -1,3 +1,4 @@
+/** Lets the grader reconstruct each leader's log from the messages of a student's Raft, whose internal state it cannot read. */
 import type { StudentRpc } from './rpc.js'
 
 /** The position of a log's last entry. */

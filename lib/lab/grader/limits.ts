@@ -1,4 +1,7 @@
-/** The limits on a student's code. docs/reference/limits.md lists them. Counted limits give the same result on every machine. */
+/**
+ * The resource limits that the grader (`skein lab check`) puts on a student's Raft. docs/reference/limits.md lists them. Limits
+ * on counts, unlike those on time, give the same result on every machine.
+ */
 export const graderLimits = {
   /** In one call of the student's code. Sending the longest log entry by entry to four followers takes about 600. */
   messagesPerCall: 2_000,
@@ -13,11 +16,11 @@ export const graderLimits = {
   timers: 10_000,
   printsPerCall: 1_000,
   printedLengthPerRun: 16_000_000,
-  /** Processor time of one call. Four stages of an endless loop then end within ten seconds. */
+  /** CPU time of one call. With an endless loop, all four stages then finish within ten seconds. */
   callCpuMs: 2_000,
-  /** A call that blocks uses no processor time. */
+  /** Elapsed time of one call, because a call that blocks uses no CPU time. */
   callWaitMs: 5_000,
-  /** Processor time of a stage, for every `seedsDefault` seeds. */
+  /** CPU time of a stage, for every `seedsDefault` seeds. */
   stageCpuMs: 40_000,
   heapMb: 256,
   /** The whole process, which includes buffers outside the heap. */

@@ -1,3 +1,7 @@
+/**
+ * Loads the file with a student's `Raft` class for the grader. A file that cannot be loaded yields a `RuleViolation` that
+ * explains why.
+ */
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
@@ -49,7 +53,10 @@ export async function loadSubmission(path: string): Promise<StudentRaft | RuleVi
   return { property: 'load', message: 'the file exports no class. Expected: export class Raft { … }' }
 }
 
-/** Node takes a `.js` file for CommonJS if a package.json above it says so. It refuses unknown names, and reads only UTF-8. */
+/**
+ * Retries a failed import as an ES module, from a data URL. Node treats a `.js` file as CommonJS if a package.json above it says
+ * so, rejects unknown extensions, and reads only UTF-8.
+ */
 function importAsModule(path: string, source: string, error: unknown): Promise<object> {
   const isUnknown = error instanceof Error && 'code' in error && error.code === 'ERR_UNKNOWN_FILE_EXTENSION'
   const isReadRight = path.endsWith('.mjs') && !readFileSync(path).includes(0)

@@ -1,3 +1,8 @@
+/**
+ * Part of the grader for students' Raft implementations. It cannot read a server's state, so it infers from the messages what
+ * each server has "promised": the terms, votes and log entries that it must keep, even across a crash. A later message that
+ * contradicts a promise is a violation. `conducts` holds this record for each server.
+ */
 import { LeaderLogs, type LeaderRecord, type LogTip, showTip } from './leaders.js'
 import { commandOf, isFromLeader, numberOf, type RpcFields, type StudentEntry, type StudentRpc } from './rpc.js'
 import type { RunViolations } from './violations.js'
@@ -169,7 +174,7 @@ export class ProtocolChecker {
   #campaigns(server: ObservedServerState, { term, index, logTerm }: StudentRpc): void {
     const { id } = server
     const tip = { index, term: logTerm }
-    // A leader may have appended entries, and lost its office before it sent anything.
+    // A leader may have appended entries, and been deposed before it sent anything.
     if (logTerm < term && this.leaders.of(logTerm) === undefined && server.candidacies.has(logTerm)) this.#leads(server, logTerm)
     if (index > 0 && (logTerm >= term || index <= (this.leaders.of(logTerm)?.base.index ?? index))) {
       const message = `S${id} says in requestVote of term ${term} that its log ${showTip(tip)}`

@@ -1,3 +1,8 @@
+/**
+ * Part of the grader for students' Raft implementations. It checks the rules that depend on timing: a server must adopt newer
+ * terms, and reset its election timer. Grace periods allow for implementations that batch their writes. Section numbers refer to
+ * the Raft paper.
+ */
 import type { GraderMessage } from './actions.js'
 import { isFromLeader, type StudentRpc } from './rpc.js'
 import type { StudentActivity } from './student-raft.js'
@@ -22,10 +27,13 @@ interface Receipt {
 
 /** A Raft may gather its writes, and send or reply from a short timer. */
 export const replyWaitMs = 25
-/** A server may ignore candidates while it believes in a leader (§6). After this many timeouts, it cannot believe that. */
+/**
+ * A server may ignore candidates if it has recently heard from a leader (§6). After this many election timeouts, it no longer
+ * may.
+ */
 export const loyalTimeouts = 2
 
-/** No election timeout is this short. */
+/** A duration that is shorter than any election timeout. */
 export function momentMs({ timeoutMs }: RaftBehavior): number {
   return Math.ceil(timeoutMs / 16)
 }
@@ -106,7 +114,7 @@ export class ReactionChecker {
     }
   }
 
-  /** A Raft may drop a reply that it no longer waits for, so only a prompt reply binds it. */
+  /** A Raft may drop a reply that it no longer waits for, so it must adopt a newer term only from an immediate reply. */
   receivedReply(message: GraderMessage): void {
     const { from, rpc, term, isAccepting } = message
     const atMs = this.#clock.nowMs

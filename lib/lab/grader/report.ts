@@ -1,4 +1,7 @@
-/** What the grader is asked, and what it answers. `skein lab check --format json` prints these objects. */
+/**
+ * The requests and results of the grader, which tests a student's Raft in four stages. A failure's `story` is the numbered list
+ * of steps that leads to it. `skein lab check --format json` prints these objects.
+ */
 
 export const stages = ['election', 'replication', 'persistence', 'snapshots'] as const
 export type GraderStage = (typeof stages)[number]
@@ -49,6 +52,7 @@ export interface StoryStep {
 }
 
 export interface StageFailure extends RuleViolation {
+  /** The violated property's description, from `gradedProperties`. */
   readonly claim: string
   /** Null if the file failed before any run. */
   readonly seed: number | null
@@ -78,7 +82,10 @@ export interface StageRequest {
   readonly isTraced: boolean
 }
 
-/** They hold all scripted scenarios, and over 100 runs of random faults. A correct Raft passes a stage in about two seconds. */
+/**
+ * This many seeds cover all scripted scenarios, and over 100 runs of random faults. A correct Raft passes a stage in about two
+ * seconds.
+ */
 export const seedsDefault = 400
 
 /** A failure without a story. */

@@ -1,4 +1,7 @@
-/** Reads the paper's fields from a student's requests. Other fields, and other methods, are carried but not checked. */
+/**
+ * Parses the RPCs that a student's Raft sends in the grader, by the field names of the Raft paper. Other fields and methods are
+ * delivered but not checked.
+ */
 
 import { formatStudentValue } from './show.js'
 import { similarField } from './spelling.js'

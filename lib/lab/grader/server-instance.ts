@@ -1,3 +1,4 @@
+/** The fake clock, timers and randomness that the grader gives to each simulated server running a student's Raft. */
 import type { Random } from '../../base/random.js'
 import type { GlobalsProvider } from './globals.js'
 import { graderLimits } from './limits.js'

@@ -1,6 +1,7 @@
 /**
- * Figure 2 lets a leader send any part of its log with its present leaderCommit. Most leaders always send enough to overwrite a
- * follower's diverged entries, which hides a follower that commits them. So the grader builds such a request itself.
+ * Lets the grader catch a student's follower that commits entries which the leader has not verified. Figure 2 of the Raft paper
+ * lets a leader send any part of its log with its current leaderCommit. Most leaders always send enough to overwrite a follower's
+ * diverged entries, which hides the bug, so the grader builds a shorter request itself.
  */
 import type { GraderMessage } from './actions.js'
 import type { LeaderLogs } from './leaders.js'

@@ -1,4 +1,7 @@
-/** Short text for the values of a student's code. */
+/**
+ * Formats the messages, state and errors of a student's Raft as short text, for the step-by-step account (the story) in the
+ * grader's failure report.
+ */
 
 const textLengthMax = 200
 const itemsMax = 6
@@ -38,7 +41,10 @@ function showEntry(item: unknown): string | undefined {
   return `t${item.term}:${'command' in item && typeof item.command === 'string' ? clip(item.command, 20) : 'no-op'}`
 }
 
-/** The fields that have the paper's names, from the first source that has each. They serve the story, and never a result. */
+/**
+ * Summarises a server's state from the fields that have the paper's names, taking each from the first source that has it. This is
+ * only displayed, and never affects the grade.
+ */
 export function showState(sources: readonly unknown[]): string {
   const field = (name: string): unknown =>
     sources.map((source) => (source as Record<string, unknown> | null)?.[name]).find((value) => value !== undefined)

@@ -1,3 +1,8 @@
+/**
+ * The deterministic simulation in which the grader runs a student's Raft. It gives each server a `host` object for RPCs, storage
+ * and applying commands, and passes every message and applied command to the checkers. An optional `story` records the steps for
+ * the failure report.
+ */
 import { chanceFor } from '../sim/sim-plan.js'
 import type { CrashPoint, GraderAction, GraderMessage, GraderStep, MessageName } from './actions.js'
 import { CommitChecker } from './commits.js'
@@ -20,8 +25,12 @@ export interface SimulationOptions extends RaftBehavior {
   readonly size: number
   /** The first stage checks only terms and votes. */
   readonly depth: 'terms' | 'logs'
+  /**
+   * Whether to stop at the first broken rule (`mistake`), or to continue and see whether it leads to a safety violation
+   * (`damage`).
+   */
   readonly endsAt: 'mistake' | 'damage'
-  /** Whether the story tells what is stored. */
+  /** Whether the story mentions writes to disk. */
   readonly hasCrashes: boolean
   readonly story?: StoryWriter
   readonly onMisspelling?: (advice: string) => void
@@ -44,7 +53,7 @@ export class GraderSimulation {
   /** The steps so far, without those that did nothing. */
   readonly steps: GraderAction<GraderStep>[] = []
   commands = 0
-  /** A measure of processor time that is the same on every machine. */
+  /** An estimate of CPU time that is the same on every machine. */
   cost = 0
   /** The last call of the student's code. */
   last: { readonly server: number; readonly activity: StudentActivity } = { server: 0, activity: 'constructor' }
@@ -342,7 +351,7 @@ export class GraderSimulation {
     })
   }
 
-  /** The only door into the student's code. */
+  /** Every call into the student's code goes through here. */
   #call(id: number, activity: StudentActivity, run: () => unknown): unknown {
     const { subject, seed } = this.options
     const instance = this.instance(id)

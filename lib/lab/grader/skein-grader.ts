@@ -1,4 +1,7 @@
-/** The process of one stage. `grade` starts it with the job as its argument, and it starts itself again as the student's thread. */
+/**
+ * The child process that grades one stage of a student's Raft. `grade` forks it with the job as its argument. Its main thread
+ * supervises a worker thread, which loads this same file and runs the student's code.
+ */
 import { isMainThread, parentPort, workerData } from 'node:worker_threads'
 import { endGroup } from './end-group.js'
 import type { StageJob } from './job.js'

@@ -1,4 +1,7 @@
-/** Finds misspelt fields of messages. They read as undefined, and then break rules that the code gets right. */
+/**
+ * Detects misspelt message fields in a student's Raft. They read as undefined, so the grader would otherwise blame logic that is
+ * correct.
+ */
 
 /** The field of `fields` that differs from the missing `name` only by case, underscores, one letter or two swapped letters. */
 export function similarField(fields: object, name: string): string | undefined {

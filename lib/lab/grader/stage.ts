@@ -1,3 +1,8 @@
+/**
+ * Grades one stage of a student's Raft. It plays one scenario per seed until a run fails, looks for a clearer failure among the
+ * next seeds, and shrinks that to a short list of steps (the story). A "mistake" is a broken rule, such as voting twice. "Damage"
+ * is a resulting safety violation, such as two leaders in one term.
+ */
 import { chanceFor } from '../sim/sim-plan.js'
 import type { GraderAction } from './actions.js'
 import { type Scenario, ScenarioDirector } from './director.js'
@@ -23,7 +28,7 @@ import { runEnded } from './violations.js'
 
 /** After a failure, this many more seeds are searched for one whose story is clearer. */
 const searchSeeds = 50
-/** Bounds in `GraderSimulation.cost`, of which a second holds roughly 200,000. */
+/** Budgets in units of `GraderSimulation.cost`. Roughly 200,000 units take a second. */
 const searchCostMax = 100_000
 const shrinkCostMax = 300_000
 /** More entries than a common batch holds. */
@@ -54,7 +59,7 @@ export function runStage(subject: StudentRaft, request: StageRequest, onFailure?
     return play(seed, story)
   }
   const story = new StoryWriter('whole')
-  // The first run settles the habits, so that the second is told only once.
+  // The first run completes `behavior`, so that the traced run does not restart and record its steps twice.
   if (isTraced) for (const each of [undefined, story]) play(seeds.from, each)
   const trace = isTraced ? { trace: shortenSteps(story.steps, traceStepsMax) } : {}
   const end = seeds.from + seeds.count
@@ -83,7 +88,7 @@ export function runStage(subject: StudentRaft, request: StageRequest, onFailure?
   return { stage, passed: true, failure: null, ...trace }
 }
 
-/** Watches how long a lone server takes to send a request, and what it sends. */
+/** Measures the election timeout and detects pre-vote, from when an isolated server sends a request and what it sends. */
 function measureHabits(subject: StudentRaft, seed: number): RaftBehavior {
   const timeoutMs = 2_500
   const onCall: StudentRaft['onCall'] = (_, server, activity) => subject.onCall?.(seed, server, activity)
@@ -154,7 +159,10 @@ function untilEnded(sim: GraderSimulation, run: () => void): void {
   }
 }
 
-/** 0 for a run that passed. A broken rule points at the mistake, and the damage shows why the rule matters. */
+/**
+ * Ranks how instructive a run's failure is, up to 3, or 0 if it passed. A broken rule points at the mistake, and a safety
+ * violation also shows why the rule matters.
+ */
 function clarity({ sim, scenario }: Run): number {
   const { mistake, ending } = sim.violations
   if (ending !== undefined && (damages.includes(ending.property) || ending.property === 'election-timeout')) return 3

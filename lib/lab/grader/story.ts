@@ -1,3 +1,7 @@
+/**
+ * Writes the story of a grader run: the numbered steps that show a student how their Raft failed. Each step has an event, such as
+ * receiving a message, followed by the server's effects, such as replying.
+ */
 import { format, isDeepStrictEqual } from 'node:util'
 import type { GraderMessage } from './actions.js'
 import type { StoryStep } from './report.js'
@@ -26,7 +30,7 @@ export class StoryWriter {
   #run: CommandRun | undefined
   #effects: string[] = []
   #printed: string[] = []
-  /** Steps that may still be told, and steps that have been left out. */
+  /** How many more steps may be recorded, and how many have been left out. */
   #remaining = Number.POSITIVE_INFINITY
   #omitted = 0
 
@@ -39,7 +43,7 @@ export class StoryWriter {
     this.steps.push({ step: null, text })
   }
 
-  /** Tells only the first `stepsMax` steps of `run`. */
+  /** Records only the first `stepsMax` steps of `run`, unless the story is full length. */
   abridged(stepsMax: number, run: () => void): void {
     if (!this.#isFullLength) this.#remaining = stepsMax
     try {
@@ -86,7 +90,7 @@ export class StoryWriter {
     else this.#printed[printedLinesMax] = '…'
   }
 
-  /** Ends a step. A step without an event is told only if it had an effect. */
+  /** Ends a step. A step without an event is recorded only if it had an effect or broke a rule. */
   end(action: number, server: number, state: string, mistake: string | undefined): void {
     const [event, effects, printed] = [this.#event, this.#effects, this.#printed]
     ;[this.#event, this.#effects, this.#printed] = ['', [], []]

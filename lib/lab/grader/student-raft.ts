@@ -1,3 +1,5 @@
+/** Describes a student's Raft implementation as the grader (`skein lab check`) has loaded it. */
+
 /** The parts of the student's code that the grader calls. */
 export const studentActivities = [
   'the top level of the file',

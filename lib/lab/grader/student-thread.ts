@@ -1,3 +1,7 @@
+/**
+ * The body of the worker thread in which the grader runs a student's Raft. It records each call in the shared `progress` array,
+ * so that the supervising thread can detect a hang and report where it is.
+ */
 import { replaceGlobals } from './globals.js'
 import { progressSlots, type StageJob, type StageJobUpdate } from './job.js'
 import { loadSubmission, TopLevelGlobals } from './load.js'

@@ -8,8 +8,9 @@ import { studentActivities } from './student-raft.js'
 const pollMs = 25
 
 /**
- * Runs the student's code in a second thread, and enforces the limits on time and memory from this one. This thread stays free,
- * so it also notices when the command has gone.
+ * Grades one stage of a student's Raft in a worker thread, and enforces the time and memory limits from this thread. The worker
+ * records its current call in shared memory, so that a hang can be located. This thread is never blocked, so it also notices when
+ * `skein lab check` has exited.
  */
 export function supervise(program: URL, job: StageJob): Promise<StageResult> {
   const progress = new Int32Array(new SharedArrayBuffer(16))
@@ -39,7 +40,7 @@ export function supervise(program: URL, job: StageJob): Promise<StageResult> {
       fail('exit', (location) => `the program has ended, or waits for something that never comes, in ${location}`),
     )
 
-    // Polls are counted, and not the wall clock, so that a busy or suspended machine fails no file.
+    // Count polls instead of wall-clock time, so that a busy or suspended machine does not fail a correct submission.
     let call = { number: 0, cpuMs: 0, polls: 0 }
     setInterval(() => {
       const { user, system } = process.cpuUsage()
@@ -48,7 +49,7 @@ export function supervise(program: URL, job: StageJob): Promise<StageResult> {
       call = number === call.number && number > 0 ? { ...call, polls: call.polls + 1 } : { number, cpuMs, polls: 0 }
       if (process.memoryUsage.rss() > graderLimits.processMb * 2 ** 20) outOfMemory(graderLimits.processMb)
       else if (cpuMs - call.cpuMs > graderLimits.callCpuMs || call.polls * pollMs > graderLimits.callWaitMs) {
-        // The collector of a nearly full heap is slow enough to reach the limit on time first.
+        // Garbage collection of a nearly full heap is so slow that the time limit is reached first.
         if (process.memoryUsage.rss() > graderLimits.heapMb * 2 ** 20) outOfMemory(graderLimits.heapMb)
         else
           fail(

@@ -1,4 +1,8 @@
-/** The tests of liveness. Their bounds are multiples of the Raft's own election timeout, so any sensible timeouts pass. */
+/**
+ * The grader's liveness tests for a student's Raft. `settle` requires progress on a healthy network. `pester` repeats a message
+ * that must not delay an election. `disturb` sends a leader an old message that must not depose it. Deadlines are multiples of
+ * the implementation's own election timeout, so any sensible timeouts pass.
+ */
 import { EventQueue } from '../sim/event-queue.js'
 import type { GraderAction, GraderMessage, GraderStep, MessageName } from './actions.js'
 import type { LeaderRecord } from './leaders.js'
@@ -6,7 +10,10 @@ import { isFromLeader } from './rpc.js'
 import type { GraderSimulation } from './simulation.js'
 
 const latencyMs = 5
-/** Requests in flight on one path. More are lost, so that a Raft that answers every reply with a request stays affordable. */
+/**
+ * The most requests in flight from one server to another. Further ones are dropped, to bound the cost of a Raft that sends a
+ * request after every reply.
+ */
 const pathCapacity = 16
 /**
  * Elections that may fail before one succeeds. If the only eligible server wins one in three, a correct Raft fails once in 10^10.

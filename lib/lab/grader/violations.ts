@@ -1,11 +1,15 @@
+/**
+ * Records the failures in one grader run of a student's Raft. A "mistake" is the first broken rule, such as voting twice.
+ * "Damage" is a resulting safety violation, such as two leaders in one term.
+ */
 import type { GradedProperty, RuleViolation } from './report.js'
 
 /** Unwinds the student's code and the scenario. One instance serves all runs, because a stack trace is costly. */
 export const runEnded = new Error('the grader has ended this run')
 
 /**
- * What went wrong in one run. A broken rule does not end the run, so that the story can go on to the damage.
- * The ending is recorded before it is thrown, because the student's code may catch it.
+ * Unless `endsAt` is `mistake`, a broken rule does not end the run, so that the report can show the damage. `ending` is the
+ * violation that ended the run. It is recorded before `runEnded` is thrown, because the student's code may catch that.
  */
 export class RunViolations {
   mistake: RuleViolation | undefined

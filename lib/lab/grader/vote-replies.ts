@@ -1,3 +1,7 @@
+/**
+ * Helps the grader to advise a student whose Raft became leader without a majority: it may have counted a stale vote, a duplicate
+ * or a refusal.
+ */
 import type { GraderMessage } from './actions.js'
 
 const adviceFor = {

@@ -1,6 +1,9 @@
 import type { ScriptVerb } from './link.js'
 
-/** What students read on buttons and in challenges. Links and course files use the keys. */
+/**
+ * The labels of the actions in the Raft lab, an interactive teaching page. Students see them on buttons and in challenges, while
+ * URLs and course files use the keys.
+ */
 export const actionLabels: Readonly<Record<ScriptVerb, string>> = {
   crash: 'Crash',
   restart: 'Restart',

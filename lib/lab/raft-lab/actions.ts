@@ -1,4 +1,8 @@
-/** What each verb of a script does to the cluster. An action that is impossible leaves an annotation with the reason. */
+/**
+ * Applies each user action in the Raft lab (an interactive teaching page) to the simulated cluster, and logs it as an annotation.
+ * An impossible action only logs the reason. A "line" is the network connection between two servers, and a "flight" is a message
+ * in transit.
+ */
 import { randomBelow } from '../../base/random.js'
 import type { LabCluster } from './cluster.js'
 import { type ExplanationFlags, namesOf } from './explain.js'
@@ -146,6 +150,7 @@ function onFlight(label: string, action: (flight: InFlightMessage, cluster: LabC
   }
 }
 
+/** Proposes a membership change: `l` adds a learner, `v` makes a voter, and `r` removes a member. */
 function changeMembers(cluster: LabCluster, type: 'l' | 'v' | 'r', member: () => number): void {
   const { leader } = cluster
   if (leader === undefined) {

@@ -1,8 +1,11 @@
-/** What the presenting mode says at each key moment of the built-in lessons. A broken property brings its own caption. */
+/**
+ * The captions that the Raft lab's presenting mode shows during the built-in lessons, by lesson id and simulated time. A violated
+ * safety property gets its caption automatically.
+ */
 
 export type Caption = readonly [atMs: number, text: string]
 
-/** The captions of both runs of a lesson, and those of the run with and without its rule. */
+/** A lesson can be played with or without the Raft rule that it teaches. `both` applies to either run. */
 type Captions = Partial<Record<'both' | 'with' | 'without', readonly Caption[]>>
 
 export const captions: Record<string, Captions> = {

@@ -1,3 +1,7 @@
+/**
+ * The built-in challenges of the Raft lab, an interactive teaching page. A student must reach a goal, such as violating a safety
+ * property, within a limited number of actions.
+ */
 import { type ScriptVerb, scriptVerbs } from './link.js'
 import type { SafetyProperty } from './safety.js'
 
@@ -6,7 +10,7 @@ export interface ChallengeGoal {
   readonly break?: SafetyProperty
   /** This server runs and leads, and no running leader has a higher term. */
   readonly leader?: number
-  /** Servers that believe that they lead. */
+  /** The number of servers that are in the leader state. */
   readonly leaders?: number
   /** The term of a running leader. */
   readonly term?: number
@@ -21,7 +25,10 @@ export interface Challenge {
   readonly title: string
   readonly task: string
   readonly hint: string
-  /** The settings, the opening, and the time from which the student acts. */
+  /**
+   * A URL fragment with the settings, the opening actions (`script=TIME:ACTION:ARGS,…`), the disabled rules (`off`), and the time
+   * from which the student acts (`at`).
+   */
   readonly link: string
   readonly actionsMax: number
   readonly verbs: readonly ScriptVerb[]

@@ -1,4 +1,7 @@
-/** Decides whether a link solves a challenge. The link is replayed, and nothing that it claims is trusted. */
+/**
+ * Checks a student's solution to a Raft lab challenge. A solution is a link: a URL whose fragment encodes the settings and every
+ * action of a run. The run is replayed, so nothing that the link claims is trusted.
+ */
 
 import { actionLabels } from './action-labels.js'
 import type { Challenge, ChallengeGoal } from './challenges.js'
@@ -71,7 +74,10 @@ export function evaluateChallenge(link: LabLink, challenge: Challenge): Challeng
   return { outcome: 'solved', reason, ...info, solvedAtMs: cluster.nowMs }
 }
 
-/** The first way in which the link leaves the terms of the challenge. */
+/**
+ * Describes the first way in which the link breaks the challenge's rules: other settings, a changed opening, or forbidden or too
+ * many actions.
+ */
 export function findFoul(link: LabLink, start: LabLink, { verbs, actionsMax }: Challenge): string | undefined {
   const [got, expected] = [settingFields(link), settingFields(start)]
   for (const [name, value] of Object.entries(expected))

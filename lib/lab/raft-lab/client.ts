@@ -1,3 +1,7 @@
+/**
+ * The simulated client of the Raft lab, an interactive teaching page. It tracks the outcome of each read and write, and reports a
+ * stale read as a violation of linearizability.
+ */
 import type { Explanation } from './explain.js'
 import type { SafetyChecker } from './safety.js'
 import { type ConfirmedRead, commonLength, isWrite, type LogCell, type ServerView } from './server.js'
@@ -21,7 +25,7 @@ export interface LabRequest {
   readIndex?: number
 }
 
-/** The client of a run. It only watches the servers: it sends nothing over the lines, so it never changes the run. */
+/** The client only observes the servers. It sends nothing over the simulated network, so it never affects the run. */
 export class LabClient {
   readonly requests: LabRequest[] = []
   readonly #safety: SafetyChecker

@@ -1,3 +1,7 @@
+/**
+ * The simulated cluster of the Raft lab, an interactive teaching page. It steps skein's real Raft core in virtual time, checks
+ * the safety properties after every input, and records annotations that explain each decision to the student.
+ */
 import { SkeinBug } from '../../base/assert.js'
 import { type Random, seededRandom } from '../../base/random.js'
 import { isRaftError, type Message, RaftError, type RawNode } from '../../raft/core/index.js'
@@ -11,7 +15,7 @@ import { commonLength, isWrite, LabServer, type ServerView } from './server.js'
 export interface Annotation extends ExplanationFlags {
   readonly atMs: number
   readonly text: string
-  /** As in an `Explanation`. Actions of the user have none. */
+  /** The section of the Raft paper or thesis, such as `§5.2`. The user's actions have none. */
   readonly section: string | undefined
 }
 

@@ -1,4 +1,7 @@
-/** Reads a teacher's file of lessons and challenges. The file is data, and each mistake is reported with its line. */
+/**
+ * Reads a teacher's YAML file of lessons and challenges for the Raft lab (`--course`). Each error is reported with its line. A
+ * link is a URL fragment that encodes the settings and actions of a simulated run.
+ */
 import { open } from 'node:fs/promises'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { decodeText } from '../../base/text/decode-text.js'

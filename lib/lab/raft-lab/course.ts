@@ -2,7 +2,10 @@ import { type Challenge, challenges } from './challenges.js'
 import { type Lesson, lessons } from './lessons.js'
 import { type LabLink, parseLink } from './link.js'
 
-/** Plain data, which travels into the page as JSON. */
+/**
+ * The lessons and challenges of the Raft lab, an interactive teaching page. It is plain data, because it is embedded in the page
+ * as JSON.
+ */
 export interface Course {
   readonly lessons: readonly Lesson[]
   readonly challenges: readonly Challenge[]

@@ -1,4 +1,7 @@
-/** Puts the core's decisions into words. The outcome always comes from the core; this file only names the rule behind it. */
+/**
+ * Writes the Raft lab's explanations for students, by comparing a server's state before and after one input to the Raft core. The
+ * outcome always comes from the core; the explanation only names the rule behind it.
+ */
 import type { Message } from '../../raft/core/index.js'
 import type { RaftRule } from './rules.js'
 import { commonLength, type ServerView } from './server.js'
@@ -9,6 +12,7 @@ export interface ExplanationFlags {
   readonly isKey?: boolean
   /** Raft forbids this decision. It was possible because the rule is off, or because a disk was erased. */
   readonly breach?: RaftRule | 'disk'
+  /** Set if skein's Raft core deviates here from the published algorithm. */
   readonly departure?: ThesisDeviation
 }
 

@@ -1,3 +1,8 @@
+/**
+ * The built-in lessons of the Raft lab, an interactive teaching page. Most show a run with and without one rule of Raft. A `link`
+ * is a URL fragment that defines a run: `script` lists its actions as `TIME_MS:ACTION:ARGS`, `off` names the disabled rules, and
+ * `at` is the time at which it opens.
+ */
 import { type Caption, captions } from './captions.js'
 import { raftRules } from './rules.js'
 

@@ -1,4 +1,8 @@
-/** A run as the fragment of a link, such as `#seed=1&servers=3&script=0:timeout:1,500:crash:1&at=600`. */
+/**
+ * Encodes a run of the Raft lab (an interactive teaching page) as a URL fragment, such as
+ * `#seed=1&servers=3&script=0:timeout:1,500:crash:1&at=600`. The simulation is deterministic, so the settings and the script of
+ * `TIME_MS:VERB:ARGS` actions reproduce it exactly.
+ */
 import { type RaftRule, ruleNames } from './rules.js'
 
 export const stepMs = 10
@@ -7,7 +11,7 @@ export const serversMax = 9
 /** Going back replays the run from its start. These two limits keep a replay quick. */
 export const runMaxMs = 120_000
 export const actionsMax = 500
-/** Above the length of `actionsMax` of the longest actions. */
+/** Enough for a script with `actionsMax` of the longest actions. */
 const linkCharactersMax = 65_536
 /** The form of a lesson's or a challenge's id. */
 export const idForm = /^[a-z0-9][a-z0-9-]{0,39}$/

@@ -1,4 +1,7 @@
-/** The key moments of a run, at which the presenting mode pauses, and their captions. */
+/**
+ * Finds the key moments of a Raft lab run, at which the presenting mode pauses, and their captions. A `telling` is one of a
+ * lesson's two scripted runs: with or without the Raft rule that it teaches.
+ */
 import type { Annotation, LabCluster, Violation } from './cluster.js'
 import type { Lesson, LessonRun } from './lessons.js'
 import { formatLink, type LabLink, parseLink } from './link.js'
@@ -14,13 +17,19 @@ export interface KeyMoment {
 /** More annotations of one instant would not fit the caption. */
 const annotationsMax = 3
 
-/** The telling whose run the link plays. Undefined once the user has changed the run, because the captions would then be false. */
+/**
+ * Returns the lesson's run that the link plays. Undefined once the user has changed the run, because the captions would then be
+ * wrong.
+ */
 export function tellingOf(lesson: Lesson, link: LabLink): LessonRun | undefined {
   const runOf = (each: LabLink) => formatLink({ ...each, atMs: 0, lesson: '', challenge: '', isPresenting: false })
   return [lesson, lesson.contrast].find((telling) => telling && runOf(parseLink(telling.link)) === runOf(link))
 }
 
-/** The latest key moment up to now. A violation always is one. Without captions of a lesson, the run's own annotations serve. */
+/**
+ * The latest key moment up to now. A safety violation always counts as one. If there are no lesson captions, the run's own
+ * annotations are used.
+ */
 export function latestMoment(
   { nowMs, annotations, violations }: LabCluster,
   telling: LessonRun | undefined,
@@ -35,7 +44,10 @@ export function reasonOf({ how, cause }: Violation): string {
   return cause === undefined ? how : `${how} Cause: ${cause}`
 }
 
-/** The latest departure from the thesis since the previous moment. Repeated stale messages would drown the others, so they are left out. */
+/**
+ * Describes the latest deviation of skein's Raft from Ongaro's thesis since `sinceMs`. Ignored stale messages are left out,
+ * because they repeat and would hide the others.
+ */
 export function departureSince(annotations: readonly Annotation[], sinceMs: number): string | undefined {
   const annotation = annotations.findLast(({ departure }) => departure !== undefined && departure !== 'staleTerm')
   if (annotation === undefined || annotation.atMs <= sinceMs) return undefined

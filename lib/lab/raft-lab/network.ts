@@ -10,7 +10,10 @@ export interface InFlightMessage {
 
 export const delayMs = 300
 
-/** The lines between servers. A line keeps its messages in order, unless one is delayed by hand. */
+/**
+ * The simulated network of the Raft lab, an interactive teaching page. A line is the one-way connection between two servers. It
+ * keeps its messages in order, unless the user delays one.
+ */
 export class LabNetwork {
   readonly flights = new Map<number, InFlightMessage>()
   readonly #blocked = new Set<string>()
@@ -30,7 +33,7 @@ export class LabNetwork {
     this.flights.set(id, { id, message, sentMs: nowMs, dueMs })
   }
 
-  /** Slows a message down without moving it on its line. */
+  /** Delays a message. `sentMs` is adjusted so that the message does not jump on the screen. */
   delay(flight: InFlightMessage, nowMs: number): void {
     const progress = Math.min(0.9, progressOf(flight, nowMs))
     flight.dueMs += delayMs

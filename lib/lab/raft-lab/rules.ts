@@ -1,4 +1,7 @@
-/** The rules that the lab can switch off. Each switch overrides part of one server's core, which has no flag for it. */
+/**
+ * The rules of Raft that students can switch off in the Raft lab, to see what breaks. The production Raft core has no flags for
+ * this, so each switch patches a simulated server's instance.
+ */
 import { ErrSnapshotTemporarilyUnavailable, type Message, type RawNode } from '../../raft/core/index.js'
 
 type Core = RawNode['raft']
@@ -39,7 +42,7 @@ export const raftRules = {
   'quorum-read': {
     title: 'Reads ask a majority',
     without: 'A leader answers a read without confirming that it still leads (§8).',
-    // The constructor refuses reads by lease if nothing ends the lease.
+    // Set after construction, because the constructor rejects lease-based reads if nothing ends the lease.
     override: (core) => setOptions(core, { readOnlyOption: 'lease' }),
   },
   'one-change': {

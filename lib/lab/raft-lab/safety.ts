@@ -1,3 +1,7 @@
+/**
+ * Checks Raft's safety properties during a run of the Raft lab (an interactive teaching page), by comparing each server's state
+ * before and after every event.
+ */
 import { commonLength, type LogCell, type ServerView } from './server.js'
 
 /** The guarantees of the thesis's figure 3.2, and that of its §6.4 for reads. */

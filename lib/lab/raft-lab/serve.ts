@@ -1,3 +1,4 @@
+/** The HTTP server behind `skein lab`, which serves the Raft lab, an interactive teaching page. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -13,7 +14,7 @@ interface Page {
 export async function readLabPage(course?: Course): Promise<Page> {
   const { html, policy } = await readPage('raft-lab')
   if (course === undefined) return { html, policy }
-  // Without "<", no text of a teacher can end the block.
+  // Escape "<", so that text in the course cannot close the script element.
   const block = `<script type="application/json" id="course">${JSON.stringify(course).replaceAll('<', '\\u003c')}</script>\n`
   const at = html.lastIndexOf('</body>')
   return { html: html.slice(0, at) + block + html.slice(at), policy }

@@ -1,3 +1,4 @@
+/** One simulated server in the Raft lab, an interactive teaching page. */
 import type { Random } from '../../base/random.js'
 import {
   type ConfState,

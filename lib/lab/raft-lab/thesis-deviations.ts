@@ -1,4 +1,7 @@
-/** Where skein's core behaves otherwise than the thesis describes. The page shows each text beside the decisions that it affects. */
+/**
+ * Where skein's Raft core deviates from Ongaro's thesis. The Raft lab's page shows each text next to the decisions that it
+ * affects.
+ */
 export const thesisDeviations = {
   givingUp: 'In the thesis, a candidate that cannot win waits for its timeout (§3.4).',
   members: 'In the thesis, a change of members counts once appended, so the new majority commits it (§4.1).',

@@ -4,10 +4,13 @@ import { actionsMax, type LabAction, type LabLink, runMaxMs, type ScriptVerb, st
 
 /** A step ends after this time even if nothing happened, as when all servers are down. */
 const quietMaxMs = 1000
-/** Ends a run that floods its lines. Nine servers that replicate 500 writes for two minutes send a third of this. */
+/** Ends a run that floods the network. Nine servers that replicate 500 writes for two minutes send a third of this. */
 const messagesMax = 100_000
 
-/** Plays a script. The core cannot undo, so going back replays the run from its start. */
+/**
+ * Plays a Raft lab script, a list of timed actions, on a simulated cluster. The Raft core cannot undo, so going back replays the
+ * run from its start.
+ */
 export class Timeline {
   cluster: LabCluster
   readonly #start: LabLink

@@ -1,3 +1,4 @@
+/** A validating YAML reader for the Raft lab's course files, which reports each error with its line number. */
 import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument } from 'yaml'
 import { messageOf } from '../../base/errors.js'
 

@@ -1,3 +1,8 @@
+/**
+ * The invariants of the deterministic Raft simulator, and their checker. As in etcd's Raft, a `Ready` is the batch of state,
+ * entries and messages that a node asks its caller to persist and send. A "half" is one of the two voter sets of a joint
+ * configuration. Messages write an entry as `term/index`.
+ */
 import { compareBytes } from '../../base/bytes.js'
 import type { Message } from '../../raft/core/messages.js'
 import type { Ready } from '../../raft/core/ready.js'
@@ -55,7 +60,7 @@ export interface RunCounts {
   restores: number
   /** Nodes retired because their logs were damaged. */
   retired: number
-  /** Runs in which a part of the group had to work while the rest was broken. */
+  /** Runs in which only a quorum was healed, and had to make progress while the other nodes stayed broken. */
   cores: number
 }
 
@@ -105,7 +110,7 @@ export class InvariantChecker {
     return this.#configs
   }
 
-  /** Throws unless this check is left out of the run. */
+  /** Throws a `SimViolation`, unless this check is skipped in the run. */
   fail(check: CheckName, message: string): void {
     if (!this.#skip.has(check)) throw new SimViolation(check, message)
   }

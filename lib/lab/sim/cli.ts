@@ -1,3 +1,7 @@
+/**
+ * The command line of the deterministic Raft simulator, `npm run sim`. Each seed gives one reproducible run. An ingredient is a
+ * type of fault or operation that `--without` can leave out, and the outcome `held` means that no invariant was violated.
+ */
 import { parseArgs } from 'node:util'
 import { messageOf } from '../../base/errors.js'
 import { claims } from './checks.js'
@@ -10,7 +14,7 @@ const usage = `usage: npm run sim -- [--seeds N] [--from S] [--events N] [--with
        npm run sim -- --seed S [--trace] [--events N] [--without a,b]
 ingredients to leave out: ${ingredients.join(', ')}`
 
-/** Where the lines go. */
+/** The output: `print` for results, and `complain` for usage errors. */
 export interface CliOutput {
   readonly print: (line: string) => void
   readonly complain: (line: string) => void

@@ -1,9 +1,10 @@
 import type { ConfState, RaftId } from '../../raft/core/state.js'
 
 /**
- * Quorums as the paper defines them, written without the core's code on purpose: a mistake there must not hide here.
+ * Quorum rules for the Raft simulator's checks. They deliberately share no code with the Raft core, so that a bug there is not
+ * repeated here.
  *
- * Source: Ongaro 2014 §4.3 (joint consensus: a decision needs a majority of both halves).
+ * Source: Ongaro 2014 §4.3 (joint consensus: a decision needs a majority of both halves, the old and the new voters).
  */
 export function hasQuorum(config: ConfState, agrees: (node: RaftId) => boolean): boolean {
   return hasMajority(config.voters, agrees) && (config.votersOutgoing.length === 0 || hasMajority(config.votersOutgoing, agrees))

@@ -1,4 +1,7 @@
-/** Virtual time: what happens next, ordered by time and then by the order of scheduling, so that a run is one fixed sequence. */
+/**
+ * The virtual clock of a simulation: a binary min-heap of events. They are ordered by time and then by insertion, so that a run
+ * is deterministic.
+ */
 export class EventQueue<Event> {
   readonly #times: number[] = []
   readonly #orders: number[] = []
@@ -6,7 +9,7 @@ export class EventQueue<Event> {
   #scheduled = 0
   #now = 0
 
-  /** Time units since the start of the run; about ten make a tick. */
+  /** Time units since the start of the run. In the Raft simulator, about ten make one Raft tick. */
   get now(): number {
     return this.#now
   }

@@ -1,3 +1,8 @@
+/**
+ * Simulates a single fault in an otherwise healthy Raft group, in virtual time. It checks that a working leader is not deposed,
+ * and that a dead one is replaced quickly. A `refused` event tells a node that a peer has refused its connection, which is
+ * evidence that the peer has died.
+ */
 import { messageOf } from '../../base/errors.js'
 import { pick, type Random } from '../../base/random.js'
 import type { RaftId } from '../../raft/core/state.js'
@@ -24,9 +29,9 @@ export interface FailoverOptions {
   readonly seed: number
   /** The one fault of the run. */
   readonly incident: Incident
-  /** Bugs to put in, or another core. */
+  /** Hooks that inject bugs or substitute another Raft core. */
   readonly hooks?: SimHooks | undefined
-  /** Takes one line for everything that happens. */
+  /** Called with one line for each event. */
   readonly trace?: ((line: string) => void) | undefined
   /** Probability that a resumed node processes all missed ticks before reading a message. Default 1. */
   readonly hastyTimersRate?: number | undefined

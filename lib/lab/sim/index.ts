@@ -1,8 +1,11 @@
 /**
- * sim: a raft group in one thread, from a seed. Finds what goes wrong between nodes, and replays it.
+ * A deterministic simulator for skein's Raft core. It runs a whole group in one thread, with a virtual clock, network and disks,
+ * injects faults, and checks Raft's invariants. A run depends only on its seed and options, so every failure can be replayed.
+ *
+ * Source: Ongaro 2014 for the invariants. The phases follow TigerBeetle's VOPR: anything may fail, then a healed quorum must work
+ * while the rest stays broken, then all nodes must converge.
  *
  * May import: base, raft/core, linearizability. Must never know: the wall clock, real sockets, real disks.
- * Source: Ongaro 2014 for the claims; the phases (anything fails, then a healed quorum must work while the rest stays broken, then all converge) after TigerBeetle's VOPR.
  * @module
  */
 

@@ -1,3 +1,4 @@
+/** The entry point of `npm run sim`, which runs the deterministic Raft simulator. */
 import { runCli } from './cli.js'
 
 process.exitCode = runCli(process.argv.slice(2), {

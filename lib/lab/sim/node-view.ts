@@ -2,7 +2,10 @@ import { assert } from '../../base/assert.js'
 import type { Entry, RaftId, RaftState } from '../../raft/core/state.js'
 import type { SimDisk } from './sim-disk.js'
 
-/** What the checks have seen of one node. Its log is followed from outside, entry by entry, as the Readys announce it. */
+/**
+ * What the Raft simulator's invariant checker has observed of one node. Its log is reconstructed from the entries in each
+ * `Ready`, the batch of work that the Raft core hands to its caller.
+ */
 export class NodeView {
   readonly id: RaftId
   readonly disk: SimDisk

@@ -1,3 +1,7 @@
+/**
+ * Plays the human operator in the Raft simulator, who replaces a "retired" node: one that is permanently gone because its log was
+ * damaged. The change type `l` adds a learner, `v` makes a voter, and `r` removes a member.
+ */
 import type { ConfChange, ConfState, RaftId } from '../../raft/core/state.js'
 import { isJoint, membersOf } from './configurations.js'
 

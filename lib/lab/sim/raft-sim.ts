@@ -1,3 +1,8 @@
+/**
+ * The event loop of the deterministic Raft simulator. The seed determines a plan of settings and fault rates. A `work` event is a
+ * client or operator action, a `trouble` event injects a fault, and "calm" means that faults have stopped. "Core" has two
+ * meanings here: a node's Raft state machine (as in `plan.core`), and the quorum that is healed in phase two.
+ */
 import { assert } from '../../base/assert.js'
 import { messageOf } from '../../base/errors.js'
 import { pick, type Random } from '../../base/random.js'
@@ -18,7 +23,7 @@ import { type SimGroup, Workload } from './workload.js'
 
 export const EVENTS_DEFAULT = 2_500
 
-/** What became of a run. */
+/** The result of a run. `held` means that no invariant was violated. */
 export type Verdict =
   | { readonly outcome: 'held'; readonly seed: number; readonly step: number; readonly counts: RunCounts }
   | {

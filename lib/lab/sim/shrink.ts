@@ -1,3 +1,7 @@
+/**
+ * Simplifies a failing run of the Raft simulator by removing ingredients, which are the types of fault and operation that a run
+ * may contain.
+ */
 import { simulate, type Verdict } from './raft-sim.js'
 import type { SimOptions } from './sim-options.js'
 import { type Ingredient, ingredients } from './sim-plan.js'

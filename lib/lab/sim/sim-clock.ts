@@ -1,6 +1,9 @@
 import type { Moment } from '../../raft/core/lease.js'
 
-/** A machine's wall and monotonic clocks. Both run at the same, possibly skewed, rate. Suspension stops the monotonic clock. */
+/**
+ * A simulated machine's wall and monotonic clocks, derived from the simulator's virtual time `now`. Both run at the same,
+ * possibly skewed, rate. Suspending the machine stops the monotonic clock.
+ */
 export class SimClock {
   #speed: number
   #seenAt: number

@@ -1,3 +1,7 @@
+/**
+ * The types that connect a simulated node to the deterministic Raft simulator. A core is the Raft algorithm without I/O or
+ * timers, like etcd's RawNode. Delays are in virtual time units.
+ */
 import type { Random } from '../../base/random.js'
 import type { Moment } from '../../raft/core/lease.js'
 import type { MemoryStorageStart } from '../../raft/core/memory-storage.js'
@@ -11,7 +15,7 @@ import type { SimPlan } from './sim-plan.js'
 
 /** An event in virtual time. `incarnation` counts a node's starts, to identify events from before a restart. */
 export type SimEvent =
-  /** The sender is not always `message.from`: a follower forwards what others asked. */
+  /** The sender is not always `message.from`, because a follower forwards other nodes' requests. */
   | { readonly type: 'deliver'; readonly sender: RaftId; readonly message: Message }
   | { readonly type: 'tick'; readonly node: RaftId; readonly incarnation: number }
   | { readonly type: 'synced'; readonly node: RaftId; readonly incarnation: number }
@@ -33,7 +37,7 @@ export type SimEvent =
   | { readonly type: 'work' }
   | { readonly type: 'trouble' }
 
-/** What a simulated node needs of a core; `RawNode` has it. */
+/** The methods that a simulated node calls on its Raft core. `RawNode` implements them. */
 export interface SimCore {
   tick(): void
   campaign(): void
@@ -69,13 +73,13 @@ export interface SimHooks {
   readonly createCore?: ((config: SimCoreConfig) => SimCore) | undefined
   /** Changes what a node finds on its disk at a restart. */
   readonly found?: ((start: MemoryStorageStart, node: RaftId) => MemoryStorageStart) | undefined
-  /** Changes or drops what is on its way between nodes. */
+  /** Changes or drops a message in flight between nodes. */
   readonly carry?: (message: Message) => Message | undefined
-  /** Changes or leaves out what the state machine is given. */
+  /** Changes or skips an entry before the state machine applies it. */
   readonly apply?: (entry: Entry, node: RaftId) => Entry | undefined
   /** When the disk acknowledges a write. */
   readonly diskAnswers?: 'when-durable' | 'at-once' | 'after-a-while' | undefined
-  /** Time units that a tick of a node lasts, in place of what was planned. */
+  /** Overrides the planned length of a node's tick, in time units. */
   readonly tickLength?: ((planned: number, node: RaftId) => number) | undefined
   /** Whether nodes act on reports that a process is dead. */
   readonly evidence?: 'believed' | 'ignored' | undefined
@@ -85,7 +89,7 @@ export interface SimHooks {
   readonly readDamaged?: (start: MemoryStorageStart, damage: Damage, node: RaftId) => MemoryStorageStart | undefined
 }
 
-/** What a node needs of the run it is in. */
+/** The simulation, as one of its nodes sees it. */
 export interface SimContext {
   readonly plan: SimPlan
   readonly checks: InvariantChecker
@@ -95,6 +99,6 @@ export interface SimContext {
   readonly now: number
   after(delay: number, event: SimEvent): void
   post(sender: RaftId, message: Message): void
-  /** The process of a node is gone. */
+  /** Reports that a node's process has crashed. */
   died(id: RaftId): void
 }

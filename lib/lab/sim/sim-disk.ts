@@ -1,3 +1,4 @@
+/** The disk of one node in the Raft simulator. It models slow and failed syncs, torn writes and log corruption. */
 import { assert } from '../../base/assert.js'
 import type { Random } from '../../base/random.js'
 import { randomBelow } from '../../base/random.js'
@@ -16,11 +17,11 @@ export interface DiskWrite {
   readonly responses: readonly Message[]
 }
 
-/** Time units that a stalled sync takes: from a whole election to several. */
+/** A stalled sync takes STALL_MIN extra time units, plus up to STALL_SPAN. That lasts for one election or several. */
 const STALL_MIN = 80
 const STALL_SPAN = 400
 
-/** What the scan of a log at a restart finds: a sector it cannot read, or a record where another belongs. */
+/** Corruption that a node finds in its log at a restart: an unreadable sector, or a record written to the wrong position. */
 export type Damage =
   | { readonly type: 'latent'; readonly index: number }
   /** The record for `index` overwrote the record for `place`, leaving its own position empty. */
@@ -58,6 +59,7 @@ export class SimDisk {
     return this.#storage.initialState().hardState ?? nothingYet
   }
 
+  /** Switches to `plan` when the simulation stops injecting faults. */
   calm(plan: DiskPlan): void {
     this.#plan = plan
   }
@@ -83,7 +85,7 @@ export class SimDisk {
     return { durable, nextDelay: this.#begin() }
   }
 
-  /** Draws whether the sync that is about to end fails. */
+  /** Randomly decides whether the sync that is about to end fails. */
   isSyncFailing(): boolean {
     const { syncFailRate } = this.#plan
     return syncFailRate > 0 && this.#faults() < syncFailRate
@@ -139,7 +141,10 @@ export class SimDisk {
     this.#storage = new MemoryStorage(found({ hardState: this.hardState, snapshot, entries }))
   }
 
-  /** Keeps a random prefix of the atoms of `records`, or nothing where the disk does not tear. */
+  /**
+   * Simulates a torn write: with probability `tornRate`, persists a random prefix of `records`. An atom is a part that is written
+   * completely or not at all.
+   */
   tear(records: readonly DiskWrite[]): void {
     if (this.#random() >= this.#plan.tornRate) return
     let atoms = 0

@@ -4,7 +4,10 @@ import type { Message } from '../../raft/core/messages.js'
 import type { RaftId } from '../../raft/core/state.js'
 import type { NetworkPlan } from './sim-plan.js'
 
-/** The simulated network: delay, reordering, loss, duplication, one-way or two-way cuts, and full or clogged paths. */
+/**
+ * The Raft simulator's network. It delays, reorders, loses and duplicates messages, and can be partitioned. A path is one
+ * direction between two nodes. A full path drops messages, and a clogged path delays them.
+ */
 export class SimNetwork {
   readonly #random: Random
   readonly #cut = new Set<number>()
@@ -37,7 +40,7 @@ export class SimNetwork {
     return true
   }
 
-  /** A copy has come to the end of its path. */
+  /** Records that a message is no longer in flight, which frees capacity on its path. */
   arrived(sender: RaftId, to: RaftId): void {
     const path = linkOf(sender, to)
     this.#underWay.set(path, (this.#underWay.get(path) ?? 1) - 1)
@@ -52,7 +55,7 @@ export class SimNetwork {
     return this.#cut.size === 0 || !this.#cut.has(linkOf(from, to))
   }
 
-  /** True when the sender of a lost message finds out. */
+  /** Randomly decides whether the sender of a lost message is notified. */
   isLossNoticed(): boolean {
     return this.#random() < this.#plan.noticeRate
   }
@@ -87,6 +90,7 @@ export class SimNetwork {
     this.#cut.clear()
   }
 
+  /** Removes all partitions and clogs, and applies `plan` to every path. */
   calm(plan: NetworkPlan): void {
     this.#cut.clear()
     this.#clogged.clear()
@@ -94,7 +98,7 @@ export class SimNetwork {
     this.#plan = plan
   }
 
-  /** Heals the network between `nodes` only. */
+  /** Unclogs the paths between `nodes`, and applies `plan` to those paths only. Partitions remain. */
   calmBetween(nodes: ReadonlySet<RaftId>, plan: NetworkPlan): void {
     this.#healed = { nodes, plan }
     for (const from of nodes) for (const to of nodes) this.#clogged.delete(linkOf(from, to))
@@ -131,7 +135,7 @@ export class SimNetwork {
   }
 }
 
-/** Simulated raft ids are small. */
+/** Packs two ids into one map key. Simulated Raft ids are below 1024. */
 function linkOf(from: RaftId, to: RaftId): number {
   return from * 1024 + to
 }

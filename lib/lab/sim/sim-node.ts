@@ -1,3 +1,8 @@
+/**
+ * One node in the deterministic Raft simulator. Its core is the Raft algorithm without I/O, like etcd's RawNode. The core outputs
+ * Readys: batches of state to persist, messages to send and entries to apply. The node carries them out and reports each step to
+ * the invariant checker.
+ */
 import { assert } from '../../base/assert.js'
 import { type Random, randomBelow } from '../../base/random.js'
 import { decodeConfChange } from '../../raft/core/conf-change.js'
@@ -16,7 +21,7 @@ import { type Damage, type DiskWrite, SimDisk } from './sim-disk.js'
 import { chanceFor, TICK } from './sim-plan.js'
 import { describeMessage } from './trace.js'
 
-/** The state machine: a hash over everything applied, and the configuration that holds there. Lost in a crash, as memory is. */
+/** The state machine: a hash of all applied entries, and the membership at the applied index. A crash loses it. */
 interface App {
   applied: number
   appliedTerm: number
@@ -57,12 +62,12 @@ export class SimNode {
   readonly #unanswered = new Set<readonly Message[]>()
   #isFlushDue = false
   #isDoomed = false
-  /** Time units of a tick by this node's own clock. */
+  /** The length of this node's tick in time units, including its clock skew. */
   #tickLength: number
   readonly #clock: SimClock
   /** Lease reads waiting for their read index to be applied. */
   #leaseReads: { readonly request: number; readonly index: number }[] = []
-  /** The snapshot that is on its way to the disk; entries up to it are not applied any more. */
+  /** The index of the snapshot that is being written to disk, or 0. Entries up to it are no longer applied. */
   #restoringIndex = 0
 
   constructor(id: RaftId, sim: SimContext, boot: Snapshot | undefined) {
@@ -106,7 +111,7 @@ export class SimNode {
     return this.#core?.basicStatus().lead ?? 0
   }
 
-  /** Starts, or starts again, from what the disk kept. */
+  /** Starts or restarts the node from its durable state. */
   start(): void {
     assert(this.#core === undefined, 'only a stopped node starts')
     assert(!this.isRetired, 'a node that lost its log stays away')
@@ -184,6 +189,7 @@ export class SimNode {
     })
   }
 
+  /** Called when it is this node's turn to campaign after its leader was reported dead. */
   turn(): void {
     this.drive(() => this.#succession?.turn())
   }
@@ -215,7 +221,7 @@ export class SimNode {
     else this.#isDoomed = true
   }
 
-  /** Gives the core one input; documented rejections are fine. */
+  /** Gives the core one input and processes its output. Errors for dropped proposals and unknown peers are ignored. */
   drive(input: (core: SimCore) => void): void {
     const core = this.#core
     if (core === undefined) return
@@ -248,7 +254,7 @@ export class SimNode {
     this.#write({ mark, entries: [], responses: [] })
   }
 
-  /** A sync has ended: everything in it is durable, so its responses may leave. */
+  /** Completes a disk sync and sends the responses that waited for it. A failed sync stops the node. */
   synced(): void {
     const core = this.#core
     if (core === undefined) return
@@ -275,7 +281,7 @@ export class SimNode {
     this.#settle(this.#core)
   }
 
-  /** The applier has finished one batch. */
+  /** With asynchronous storage: applies the oldest queued batch of committed entries. */
   appliedOne(): void {
     const core = this.#core
     if (core === undefined) return
@@ -344,7 +350,7 @@ export class SimNode {
     }
   }
 
-  /** With synchronous storage: persist, send, apply, advance. False when the node ended. */
+  /** With synchronous storage: persists, sends, applies and advances. Returns false if a failed sync stopped the node. */
   #carryOut(core: SimCore, ready: Ready): boolean {
     const isFailing = this.disk.isSyncFailing()
     if (isFailing && this.#sim.hooks.syncFailure !== 'goes-unnoticed') {
@@ -361,7 +367,7 @@ export class SimNode {
     return true
   }
 
-  /** Simulates power loss at a random point in `#carryOut`. */
+  /** Simulates power loss at a random point in `#handleReadySync`. */
   #crashInside(ready: Ready): void {
     const crashPoint = randomBelow(this.#random, 4)
     this.#sim.trace?.(`      ${this.id} dies inside a Ready, place ${crashPoint}`)

@@ -8,15 +8,15 @@ import { type Ingredient, ingredients, type SimPlan } from './sim-plan.js'
 export interface SimOptions {
   /** A whole number; the same one gives the same run. */
   readonly seed: number
-  /** Events of the safety phase. Default 2,500. */
+  /** The number of events in the safety phase, during which faults are injected. Default 2,500. */
   readonly eventsMax?: number | undefined
-  /** What is left out of the run. Default nothing. */
+  /** Fault types and activities to disable. Default none. */
   readonly without?: Iterable<Ingredient> | undefined
-  /** Checks that do not fail the run, to see what else notices. Default none. */
+  /** Checks that do not fail the simulation, to find out whether other checks catch the same bug. Default none. */
   readonly skip?: Iterable<CheckName> | undefined
-  /** Bugs to put in, or another core. */
+  /** Injects bugs, or replaces the Raft core. */
   readonly hooks?: SimHooks | undefined
-  /** Changes the plan that the seed gave, to look at one corner more closely. */
+  /** Changes the plan that was derived from the seed, to focus on one scenario. */
   readonly adjust?: ((plan: SimPlan) => SimPlan) | undefined
   /** Takes one line for everything that happens. */
   readonly trace?: ((line: string) => void) | undefined
@@ -35,7 +35,10 @@ const hooks: Record<keyof SimHooks, readonly string[] | 'function'> = {
   readDamaged: 'function',
 }
 
-/** Reads each iterable once. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+/**
+ * Validates the options, and copies the iterables into arrays so that each is read only once.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
 export function checkedOptions(options: SimOptions): SimOptions {
   const { seed, eventsMax = 0, without = [], skip = [] } = options ?? {}
   if (!Number.isSafeInteger(seed)) throw invalid('seed', 'a whole number', seed)

@@ -1,7 +1,11 @@
+/**
+ * Derives the plan of a Raft simulation from its seed: the cluster size, the Raft settings, and how often each fault and client
+ * operation occurs. Durations are in virtual time units.
+ */
 import type { Random } from '../../base/random.js'
 import { pick, randomBelow, seededRandom } from '../../base/random.js'
 
-/** What may go wrong or be asked for in a run; shrinking leaves them out one by one. */
+/** The fault types and activities that can be disabled. To minimise a failing simulation, shrinking disables them one by one. */
 export const ingredients = [
   'loss',
   'duplication',
@@ -42,7 +46,7 @@ export const TICK = 10
 export interface SimPlan {
   /** The seed from which the plan was drawn. */
   readonly seed: number
-  /** Events of the safety phase, in which anything may fail. */
+  /** The number of events in the safety phase, in which anything may fail. */
   readonly eventsMax: number
   /** The number of voters at the start. */
   readonly nodes: number
@@ -78,13 +82,13 @@ export interface SimPlan {
   readonly suspendRate: number
   /** Chance that a node is notified when another process dies. Also the chance of a false notification when a link breaks. */
   readonly refusalRate: number
-  /** Whether there is a phase in which only as many nodes are healed as the group needs. */
+  /** Whether there is a phase in which only a minimal quorum is healed, while the other nodes stay faulty. */
   readonly isRestBroken: boolean
-  /** Mean time units between two things that clients and operators do. */
+  /** Mean time units between client or operator requests. */
   readonly workPause: number
   /** Mean time units between faults. Infinity for a run without faults. */
   readonly troublePause: number
-  /** Weights of what clients and operators ask. */
+  /** The relative frequency of each client or operator request. */
   readonly work: Readonly<Record<Work, number>>
   readonly trouble: Readonly<Record<Trouble, number>>
   readonly trailingEntries: number
@@ -115,7 +119,7 @@ export interface NetworkPlan {
   readonly strayRate: number
   /** Chance that a sender learns of a lost message (`reportUnreachable`). */
   readonly noticeRate: number
-  /** Messages that may be under way from one node to another; what is sent beyond is lost. */
+  /** Maximum number of messages in flight from one node to another. Further messages are lost. */
   readonly pathCapacity: number
 }
 
@@ -126,7 +130,7 @@ export interface DiskPlan {
   readonly applyMean: number
   /** Chance that a crash keeps a part of the batch under way instead of nothing. */
   readonly tornRate: number
-  /** Chance that a sync takes as long as some elections. */
+  /** Chance that a sync stalls for the length of one or more elections. */
   readonly stallRate: number
   /** Chance that a sync fails and stops the node. The batch may still be partly or fully durable. */
   readonly syncFailRate: number
@@ -162,7 +166,10 @@ export function withoutFaults(plan: SimPlan): SimPlan {
   }
 }
 
-/** The plan of a seed. Every number is drawn whether it is used or not, so that leaving something out moves nothing else. */
+/**
+ * Derives the plan from a seed. Random numbers are drawn even for disabled ingredients, so that disabling one does not shift the
+ * others.
+ */
 export function planFor(seed: number, eventsMax: number, without: ReadonlySet<Ingredient>): SimPlan {
   const random = chanceFor(seed, 0)
   const one = <T>(items: readonly [T, ...T[]]): T => pick(random, items) as T
@@ -253,7 +260,7 @@ function worsened(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
   const { core, network, disk, trouble } = plan
   const clog = some('clog', 0.3, 1 + random())
   const pathCapacity = clog > 0 ? 2 + randomBelow(random, 19) : Number.POSITIVE_INFINITY
-  // Without these options, nodes outside the core could disrupt every leader, or lead without being members.
+  // Without these options, nodes outside the healed quorum could disrupt every leader, or lead without being members.
   const isGuarded = core.preVote && core.checkQuorum && core.stepDownOnRemoval
   return {
     ...plan,

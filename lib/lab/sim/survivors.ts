@@ -1,3 +1,7 @@
+/**
+ * Works out which nodes the Raft simulator can leave broken without losing the quorum. A configuration is a Raft membership. A
+ * retired node has a corrupt log and never runs again.
+ */
 import type { Random } from '../../base/random.js'
 import { shuffle } from '../../base/random.js'
 import type { ConfState, RaftId } from '../../raft/core/state.js'

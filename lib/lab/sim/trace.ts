@@ -1,3 +1,4 @@
+/** Formats the Raft simulator's messages and events as trace lines. Log positions are written as term/index. */
 import type { Message } from '../../raft/core/messages.js'
 import { configText } from './configurations.js'
 import type { SimEvent } from './sim-context.js'

@@ -1,3 +1,7 @@
+/**
+ * The random workload of the Raft simulator: client and operator requests (`work`) and injected faults (`trouble`). It also
+ * replaces retired nodes, whose logs are corrupt and which never run again.
+ */
 import { pick, type Random, randomBelow } from '../../base/random.js'
 import type { ConfChange, ConfChangeSingle, ConfState, RaftId } from '../../raft/core/state.js'
 import type { InvariantChecker } from './checks.js'
@@ -30,7 +34,7 @@ const CLOG_SPAN = 500
 /** Maximum pause in time units. With leases, the pause must be long enough for the followers' vote promises to expire. */
 const PAUSE = 300
 const LONG_PAUSE = 1_000
-/** The timers of a node that wakes run before its messages are read. */
+/** Schedules the wake event just before a pause ends, so that the node's timers fire before it reads its messages. */
 const JUST_BEFORE = 0.001
 
 /** Generates requests and faults according to the plan's weights. */
@@ -45,7 +49,7 @@ export class Workload {
     this.#random = random
   }
 
-  /** One thing that a client or an operator does. */
+  /** Performs one random client or operator request. */
   work(): void {
     const group = this.#group
     const action = draw(this.#random, group.plan.work)
@@ -91,7 +95,7 @@ export class Workload {
     }
   }
 
-  /** Proposes an entry that no other proposal equals. */
+  /** Proposes an entry with unique data. */
   propose(node: SimNode): void {
     const data = numberToBytes(++this.#lastProposal, 4 + randomBelow(this.#random, 20))
     node.drive((core) => core.propose(data))
@@ -188,7 +192,9 @@ export class Workload {
     return leader ?? pick(this.#random, this.#group.nodes)
   }
 
-  /** Replaces members that lost their logs, step by step; false when all have theirs. */
+  /**
+   * Proposes the next membership change, if one is due, towards replacing retired members. Returns false if no member is retired.
+   */
   repair(leader: SimNode): boolean {
     const { nodes } = this.#group
     const members = membersOf(leader.config)
@@ -219,6 +225,10 @@ export class Workload {
     return { transition: pick(this.#random, ['auto', 'implicit', 'explicit'] as const) ?? 'auto', changes }
   }
 
+  /**
+   * Picks one membership change. As in etcd's notation, `v` adds a voter, `l` adds a learner, `r` removes a node and `u` updates
+   * one.
+   */
   #nextSingle(config: ConfState): ConfChangeSingle | undefined {
     const { voters, learners } = config
     const type = pick(this.#random, ['v', 'v', 'l', 'l', 'r', 'promote', 'promote', 'demote', 'u'] as const)

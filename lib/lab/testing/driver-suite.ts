@@ -1,3 +1,7 @@
+/**
+ * The conformance suite for drivers, which run a node's tasks as containers, processes or functions. A unit is a driver's handle
+ * for one task.
+ */
 import { setImmediate } from '../../base/timers.js'
 import type { Mount } from '../../model/data/mount.js'
 import { type DriverAbility, driverAbilities } from '../../model/nodes/driver-abilities.js'
@@ -51,7 +55,7 @@ export interface DriverSuite {
 
 const longMs = 60_000
 const shortMs = 50
-/** See `UnitEnd.code`. */
+/** The exit code of a task that was killed: 128 + SIGKILL. See `UnitEnd.code`. */
 const forcedCode = 137
 const never = new AbortController().signal
 

@@ -10,7 +10,7 @@ export interface StorageSuite {
   open(): Promise<Storage>
 }
 
-/** What every Storage must do. */
+/** Runs the conformance tests that every implementation of `Storage`, an ordered key-value store of bytes, must pass. */
 export async function testStorage(runner: SuiteTest | SuiteRunner, { name, open }: StorageSuite): Promise<void> {
   const t = suiteTestOf(runner)
   const check = (title: string, body: (t: SuiteTest, storage: Storage) => Promise<void>): PromiseLike<unknown> =>

@@ -1,4 +1,4 @@
-/** Adapts the suites to a test framework. */
+/** Lets the driver, storage and transport conformance suites run under any test framework. */
 import { ok, strictEqual } from 'node:assert'
 
 /** The part of a test framework that the suites need. tap's `t` fits without an adapter. */

@@ -38,7 +38,10 @@ export class TestAuthority {
     return new TestAuthority(cluster, dataKey, access, await makeKeyPair())
   }
 
-  /** @param nowMs The time at which certificates are issued. */
+  /**
+   * Returns the context that issuing a certificate needs: the cluster id, its data key and the time.
+   * @param nowMs The time at which certificates are issued.
+   */
   world(nowMs = Date.now()): AuthorityWorld {
     return { cluster: this.cluster, dataKey: this.dataKey, nowMs }
   }

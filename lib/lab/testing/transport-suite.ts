@@ -1,3 +1,8 @@
+/**
+ * The conformance suite for transports, which carry messages between peers over authenticated connections. A connection's
+ * `binding` is its channel binding: bytes that both ends share and that differ for each connection. `evidence` classifies how a
+ * connection ended or failed, such as `closed`, `reset` or `refused`.
+ */
 import { deferred } from '../../base/async/deferred.js'
 import { isSkeinError } from '../../base/errors.js'
 import { type Connection, type ConnectionEnd, evidenceOf, type Transport } from '../../overlay/transport/index.js'

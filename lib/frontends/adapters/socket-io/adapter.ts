@@ -1,4 +1,8 @@
-/** The adapter of one namespace. socket.io's `ClusterAdapterWithHeartbeat` has the protocol; this class carries its messages. */
+/**
+ * The adapter for one socket.io namespace. socket.io's `ClusterAdapterWithHeartbeat` implements the protocol between servers, and
+ * this class carries its messages over pub/sub topics, which the cluster's leader relays. A "greeting" is the initial heartbeat
+ * by which a server discovers the others.
+ */
 
 import { nanoid } from 'nanoid'
 import {
@@ -25,11 +29,14 @@ type Acknowledge = (error: unknown, responses: readonly unknown[]) => void
 const messageBytesMax = (1024 + 16) * 1024
 /** One server's response to `fetchSockets`: about 10,000 sockets. It stays well within the leader's backlog. */
 const socketListBytesMax = 8 * 1024 * 1024
-/** The time that the other servers get to answer a new adapter. A question that is asked earlier would leave them out. */
+/**
+ * How long the other servers get to respond to a greeting. A request such as `fetchSockets` would miss them if it were sent
+ * earlier.
+ */
 const greetingMs = 250
 /** The same after an outage, when the other servers must first find the leader again. */
 const reunionMs = 1_000
-/** Without a leader, `io.close()` waits this long to say goodbye. */
+/** Without a leader, `io.close()` waits this long to send its close message. */
 const closingMs = 1_000
 const heartbeats = [MessageType.INITIAL_HEARTBEAT, MessageType.HEARTBEAT, MessageType.ADAPTER_CLOSE]
 const ignore = (): void => undefined
@@ -42,7 +49,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
   #greeting: Promise<void> | undefined
   /** After this time without the leader, the base class may have forgotten servers that still run. */
   readonly #cutOffMs: number
-  /** When the leader last took a message of this adapter. */
+  /** When the leader last accepted a message from this adapter. */
   #reachedMs = systemClock.now()
   /** socket.io calls `serverCount` right after `broadcastWithAck`, also for a local broadcast. */
   #isNextCountLocal = false
@@ -175,7 +182,10 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
     await super.serverSideEmit(packet)
   }
 
-  /** Without a leader the other servers seem to have left, and the base class ends a question without them. This rejects then. */
+  /**
+   * Rejects if the leader was unreachable during a request. The base class would assume that the other servers had left, and
+   * return a partial result.
+   */
   async #confirm(responded: Promise<unknown>): Promise<void> {
     const reached = this.#channel.probe()
     const isPartial = await Promise.race([reached.then(() => false), responded.then(() => this.#isCutOff)])
@@ -221,7 +231,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
   }
 
   #send(to: string, message: { readonly type: MessageType }): boolean {
-    // After its goodbye, a message would make the other servers count this one again.
+    // After the close message, any other would make the other servers count this one again.
     if (this.#isClosed) return true
     const bytes = this.#encode(message)
     if (bytes === undefined) return false

@@ -1,8 +1,11 @@
-/** Tells apart the apps that use the default prefix. */
+/**
+ * Names the app, so that the socket.io adapter can warn when different apps share the default topic prefix, and so receive each
+ * other's broadcasts.
+ */
 
 import { readFileSync } from 'node:fs'
 
-/** A part has room for this much besides its other fields, even at three bytes a character. */
+/** The name is sent with every message part, which has space for this many characters even at three bytes each. */
 const charsMax = 48
 
 /** The end of the name in the working directory's package.json. Undefined without one. */

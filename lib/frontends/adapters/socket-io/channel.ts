@@ -25,7 +25,7 @@ export interface ChannelSettings {
   readonly prefix: string
   readonly deadlineMs: number
   readonly onError: (error: Error) => void
-  /** See `MessagePart.app`. */
+  /** The app's package name, if it uses the default prefix. Used to warn when another app shares that prefix. */
   readonly app?: string | undefined
 }
 

@@ -1,5 +1,6 @@
 /**
- * skein/socket.io: connects socket.io servers through the cluster's topics.
+ * skein/socket.io: a socket.io adapter that connects several servers through the cluster's pub/sub topics, so that broadcasts and
+ * rooms work across all instances of an app.
  * @module
  */
 
@@ -19,7 +20,7 @@ export interface AdapterOptions {
   readonly prefix?: string | undefined
   /** How long a message waits for a leader before it is dropped. Default 5,000. */
   readonly deadlineMs?: number | undefined
-  /** How long a server may be silent before the others stop waiting for its responses. Default 10,000. */
+  /** How long a server may send no heartbeat before the others stop waiting for its responses. Default 10,000. */
   readonly silenceMs?: number | undefined
   /** Called for each message that is refused or cannot be sent. By default, a warning goes to stderr. */
   readonly onError?: ((error: Error) => void) | undefined

@@ -1,4 +1,7 @@
-/** Sends a server's messages in order. It paces them, so that a burst stays within the limits of topics. */
+/**
+ * The socket.io adapter's send queue. It splits messages into parts and publishes them in order, with a limit on the bytes in
+ * flight, so that a burst does not overflow the topic's buffers.
+ */
 
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
@@ -29,7 +32,10 @@ export class AdapterOutbox {
   #unsentBytes = 0
   #serial = 0
   #isSending = false
-  /** When sending began, or the leader last took a part. A wait behind earlier messages is not a wait for a leader. */
+  /**
+   * When sending began, or the leader last accepted a part. Deadlines count from here, so that waiting behind earlier messages
+   * causes no timeout.
+   */
   #movedMs = 0
 
   constructor(topics: Pick<Topics, 'broadcast'>, from: string, deadlineMs: number, nowMs = () => systemClock.now()) {

@@ -1,4 +1,4 @@
-/** Splits messages into parts that fit a topic, and joins them again. Pure. */
+/** Splits the socket.io adapter's messages into parts that fit the size limit of a pub/sub topic, and reassembles them. */
 
 import { smallMessageBytesMax } from '../../../model/apps/topic.js'
 
@@ -23,7 +23,7 @@ interface Incomplete {
 
 /** Leaves room for the other fields of a part. Parts stay small, so that servers of earlier releases receive them. */
 export const partBytes = smallMessageBytesMax - 256
-/** All incomplete messages together, which is about 32 senders in the middle of 1 MiB. Beyond it, the oldest are dropped. */
+/** The limit for all incomplete messages together, about 32 messages of 1 MiB. Beyond it, the oldest are dropped. */
 export const partialBytesMax = 32 * 1024 * 1024
 /** An incomplete message is dropped after this time, because its sender has probably died. */
 export const partialAgeMsMax = 60_000

@@ -1,3 +1,4 @@
+/** `skein access`: creates, lists and revokes access keys, which are credentials with one role. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { parseDurationMs } from '../../../features/stacks/compose/values/duration.js'
 import { type KeyRole, keyRoles } from '../../../model/tenants/access-key.js'
@@ -34,7 +35,7 @@ export function addAccessCommands(program: Command, withSession: WithSession): v
   add('revoke <name...>', 'revoke access keys and close their connections and streams').alias('rm').action(withSession(revoke))
 }
 
-/** A duration that may begin with days. */
+/** Parses a duration into milliseconds. It may begin with days, as in `90d` or `1d12h`. */
 function lifetime(text: string): number {
   const [, days = '0', rest = text] = /^(\d{1,9})d(.*)$/.exec(text) ?? []
   const ms = Number(days) * dayMs + (parseDurationMs(rest || '0') ?? Number.NaN)

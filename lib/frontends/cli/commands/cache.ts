@@ -1,3 +1,4 @@
+/** `skein cache`: shows and resizes the cache that apps share, which is held in the leader's memory. */
 import type { Command } from 'commander'
 import type { CacheUsage } from '../../../protocol/contract/apps/cache.js'
 import { addSharedOptions, type WithSession } from '../command.js'

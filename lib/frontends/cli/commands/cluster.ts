@@ -1,3 +1,7 @@
+/**
+ * `skein status`, which shows the leader, the quorum, backups and open alerts ("problems"), and `skein invite`, which prints the
+ * join string for a new node.
+ */
 import { Argument, type Command } from 'commander'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { NodeRole } from '../../../model/nodes/node.js'
@@ -58,7 +62,10 @@ async function problemsOf(session: CliSession, { quorum }: Status): Promise<Prob
   }
 }
 
-/** The status is asked for when things go wrong, so a slow or refused list must not cost its response. */
+/**
+ * The deadline for optional details. Users run `status` when things go wrong, so a slow or rejected call must not block its
+ * output.
+ */
 const servicesWithinMs = 1_000
 
 async function backupsOf(session: CliSession) {
@@ -69,7 +76,7 @@ async function backupsOf(session: CliSession) {
 async function serviceLines(session: CliSession): Promise<readonly string[]> {
   const { services } = await session.cluster()
   const list = await services.list({}, { signal: session.signal, deadlineMs: servicesWithinMs }).catch(() => undefined)
-  // Tasks that are not ready stand in the list of problems.
+  // Omit the notes about tasks that are not ready, which the list of problems already shows.
   const notes = (service: Service) => serviceNotes({ ...service, ready: service.running })
   return (list?.items ?? []).flatMap((service) => notes(service).map((note) => `service  ○ ${service.name}: ${note}`))
 }

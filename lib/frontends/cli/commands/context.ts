@@ -1,3 +1,4 @@
+/** `skein context`: manages contexts, which are a cluster's credential and addresses saved under a name on this machine. */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'

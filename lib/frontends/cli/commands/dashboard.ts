@@ -1,3 +1,7 @@
+/**
+ * `skein dashboard`: serves the web dashboard from the CLI's process. It prints a single-use sign-in link, and a new one each
+ * time a link is used.
+ */
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
@@ -78,7 +82,10 @@ async function readTls(cwd: string, { tlsCert, tlsKey = tlsCert }: Flags): Promi
   return { cert: await read('tls-cert', tlsCert), key: await read('tls-key', tlsKey) }
 }
 
-/** Tries a read that only operators may make. The response only decides about buttons: the cluster authorizes each change. */
+/**
+ * Probes with a read that only operators may make. The result only selects the kind of link; the cluster still authorises each
+ * change.
+ */
 async function mayOperate(cluster: Cluster, call: Call): Promise<boolean> {
   try {
     await cluster.secrets.list({ name: 'dashboard' }, call)

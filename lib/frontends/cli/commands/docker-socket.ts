@@ -1,3 +1,7 @@
+/**
+ * `skein docker-socket`: serves the Docker Engine API for the whole cluster, so that the Docker CLI and tools such as Traefik can
+ * use it. It listens on a Unix socket, or on TCP with client certificates.
+ */
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { hostname, networkInterfaces } from 'node:os'
@@ -49,7 +53,7 @@ async function serve(session: CliSession, path: string, flags: Flags): Promise<E
     output.print(
       'warning: no node of the cluster was found on this host, so tasks are reported without addresses; for Traefik or Prometheus, run this on a node, if need be with --node',
     )
-  // A client cannot dial the address that stands for all interfaces.
+  // A client cannot connect to a wildcard address, so print the host name instead.
   const host = api.host.replace(/^tcp:\/\/(?:0\.0\.0\.0|\[::\]):/, `tcp://${hostname()}:`)
   const endpoint = `host=${host}${listenOptions.tls ? ',ca=ca.pem,cert=cert.pem,key=key.pem' : ''}`
   const command = `docker context create skein --docker ${commandText([endpoint])}`
@@ -88,7 +92,10 @@ async function listenOptionsOf(
   }
 }
 
-/** The node of the directory that was asked. With a key or a join string, a node that has this host's name and address. */
+/**
+ * The id of the node on this host: that of the data directory through which the CLI connected, or else one with this host's name
+ * and address.
+ */
 async function localNode({ dir }: CliSession, nodes: readonly Node[]): Promise<string | undefined> {
   if (dir !== undefined) return await (await import('../../../peer/offline/node-of-dir.js')).nodeOfDir(dir)
   const own = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address))

@@ -1,3 +1,7 @@
+/**
+ * `skein doctor`: runs the cluster's diagnostic checks and prints their findings, or writes a bug report. The exit code tells
+ * scripts whether the checks passed.
+ */
 import { open } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
@@ -92,7 +96,7 @@ async function examineHosts(session: CliSession, ref: string | undefined): Promi
   return fit ? exitCodes.done : exitCodes.failed
 }
 
-/** Runs a peer without a directory for the time of the check. */
+/** Checks this machine by running a temporary peer without a data directory. */
 async function checkThisHost({ deps, output, call, signal }: CliSession): Promise<Diagnosis> {
   output.print('no peer runs here, so this machine is checked with the rights of this command')
   const { dockerDriver } = await import('../../../runtime/drivers/index.js')
@@ -108,7 +112,7 @@ function linesOf(findings: readonly Finding[]) {
   }))
 }
 
-/** No host can test its firewall from outside, so this line is no finding and leaves the exit code alone. */
+/** A host cannot test its firewall from outside, so this reminder is not a finding, and does not affect the exit code. */
 const visitors = {
   sign: '?',
   tone: 'waiting',

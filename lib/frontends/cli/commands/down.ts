@@ -1,3 +1,7 @@
+/**
+ * `skein down`: stops the skein process (peer) on this machine, with its containers and proxy. It is the opposite of `skein up`,
+ * and unrelated to `docker compose down`.
+ */
 import type { Command } from 'commander'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { formatOption, type WithSession } from '../command.js'

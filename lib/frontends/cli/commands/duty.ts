@@ -1,3 +1,7 @@
+/**
+ * `skein duty`: shows an app's "duties", which are work that runs in one process at a time: leader callbacks, singletons, cron
+ * jobs and locks. The FENCE column is the fencing token, which increases each time a duty is acquired.
+ */
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import type { Duty, DutyRun } from '../../../protocol/contract/apps/leases.js'
@@ -24,7 +28,7 @@ async function list(session: CliSession): Promise<ExitCode> {
     { head: 'KIND', text: ({ kind }) => kind },
     { head: 'NODE', text: ({ holder }) => holder?.nodeName ?? '-' },
     { head: 'SINCE', text: ({ holder }) => (holder === undefined ? '-' : `${age(holder.since, nowMs)} ago`) },
-    // Each run of a schedule has its own fence.
+    // Each run of a cron job has its own fencing token.
     {
       head: 'FENCE',
       text: ({ holder, runs }) => String(runs.find(({ outcome }) => outcome !== 'skipped')?.fence ?? holder?.fence ?? '-'),

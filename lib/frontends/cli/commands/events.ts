@@ -1,3 +1,4 @@
+/** `skein events` and `skein audit`, which print or follow the cluster's event log and audit log. */
 import type { Command } from 'commander'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { ClusterEvent, EventOptions } from '../../../protocol/contract/insight/events.js'

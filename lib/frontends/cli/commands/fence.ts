@@ -1,3 +1,7 @@
+/**
+ * `skein fence`: removes this node's self-fencing containers after its skein process has exited. Such a container must stop when
+ * its node loses contact with the cluster, so that it never runs alongside its replacement.
+ */
 import type { Command } from 'commander'
 import { defaultImageDriver } from '../../../model/nodes/driver-abilities.js'
 import { removeGuarded } from '../../../runtime/drivers/docker/container-guard.js'

@@ -1,4 +1,7 @@
-/** `skein why`, `skein service hold` and `skein service release`. */
+/**
+ * CLI commands for HTTP traffic. `skein why` traces a URL to a task and names the step that fails. `skein service hold` makes the
+ * proxies briefly delay new requests to a service, and `skein service release` lets them through again.
+ */
 import type { Command } from 'commander'
 import { holdMsMax } from '../../../model/traffic/http-route.js'
 import type { Hold } from '../../../protocol/contract/routes.js'

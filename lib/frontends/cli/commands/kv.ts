@@ -1,3 +1,4 @@
+/** `skein kv`: reads, writes and watches the cluster's replicated key-value store. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { addSharedOptions, type WithSession } from '../command.js'

@@ -1,3 +1,7 @@
+/**
+ * Teaching commands of the Raft lab. `skein lab new` writes a starter file for a student's own Raft implementation.
+ * `skein lab check` grades that file in seeded simulations, or grades a link to a challenge that was solved in the browser.
+ */
 import { realpath, stat, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
@@ -65,7 +69,10 @@ async function writeStarter({ deps, output }: CliSession, file: string): Promise
   return exitCodes.done
 }
 
-/** The form decides, and never the disk: a grading script must not run a file that a student has named in place of a link. */
+/**
+ * Tells a link from a file by its syntax alone, never by what exists on disk. A grading script must not execute a file that a
+ * student has submitted in place of a link.
+ */
 function check(session: CliSession, subject: string): Promise<ExitCode> {
   const flags: CheckFlags = session.options
   const isLink = flags.challenge !== undefined || /^(?:(?:https?|file):\/\/|#)|#\w+=/.test(subject)

@@ -1,3 +1,4 @@
+/** `skein lab`: serves the Raft lab, a browser simulation for learning Raft, or saves it as one HTML file. It needs no cluster. */
 import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'

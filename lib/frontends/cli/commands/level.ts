@@ -1,3 +1,7 @@
+/**
+ * `skein level`: shows and controls the feature level, the set of features that all managers support. It rises automatically once
+ * all are upgraded, unless it is held to keep a downgrade possible.
+ */
 import type { Command } from 'commander'
 import type { LevelObstacle } from '../../../model/level.js'
 import type { Level } from '../../../protocol/contract/level.js'

@@ -1,3 +1,4 @@
+/** `skein namespace`: manages namespaces, which isolate teams, with their quotas, resource defaults and permissions. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { formatMemory } from '../../../base/text/size-text.js'
 import { parseMemoryBytes } from '../../../features/stacks/compose/values/memory.js'
@@ -16,7 +17,7 @@ import { type Column, createdColumn, labelsColumn, labelTexts } from '../print/p
 import type { CliSession } from '../session.js'
 import { removeEach } from './remove-each.js'
 
-/** The flags of lists, by the field that they set. An update has `--…-add` and `--…-rm`. */
+/** The flags for list-valued settings, by the field that they set. `update` has `--…-add` and `--…-rm` variants. */
 const lists = {
   allow: { flag: 'allow', value: 'group', description: `restricted settings to allow: ${settingGroups.join(', ')}` },
   hosts: {
@@ -172,7 +173,7 @@ async function update(session: CliSession, name: string, flags: Flags): Promise<
   })
   const unlabelled = Object.fromEntries(((flags.labelRm ?? []) as readonly string[]).map((key) => [key, null]))
   const labels = { ...unlabelled, ...(flags.labelAdd as Readonly<Record<string, string>>) }
-  // A list is sent whole, so it must not overwrite another admin's change.
+  // A list is replaced as a whole, so make the update conditional. It could otherwise overwrite another admin's change.
   const guard = changed.length > 0 && { version: was.version }
   const now = await namespaces.update(
     name,

@@ -1,3 +1,7 @@
+/**
+ * `skein network`: manages networks, the groups of services that can find each other by name. On a "routed" network, each
+ * container also has an address that works from every node.
+ */
 import type { Command } from 'commander'
 import type { EngineNetwork } from '../../../model/traffic/network.js'
 import type { Network } from '../../../protocol/contract/networks.js'

@@ -1,3 +1,4 @@
+/** `skein node`: lists, drains, labels, promotes and removes the cluster's nodes, like `docker node`. */
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { formatMemory } from '../../../base/text/size-text.js'

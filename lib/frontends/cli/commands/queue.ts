@@ -1,3 +1,7 @@
+/**
+ * `skein queue`: inspects and manages the durable job queues of apps. A `dead` job is a dead-letter job, which has failed for
+ * good unless it is retried.
+ */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { jobStates } from '../../../model/apps/queue.js'
@@ -12,7 +16,10 @@ import type { CliSession } from '../session.js'
 type Removable = Exclude<QueueJobState, 'active'>
 
 const removable = jobStates.filter((state) => state !== 'active')
-/** Scripts read the columns of `ls` by position, and a purge of completed jobs includes the cancelled ones. */
+/**
+ * `cancelled` is left out of `ls`, because scripts read its columns by position, and of `purge --all`, because purging completed
+ * jobs includes the cancelled ones.
+ */
 const isMain = (state: QueueJobState): boolean => state !== 'cancelled'
 const pageMax = 500
 const displayedDeadMax = 10
@@ -191,7 +198,7 @@ async function resume(session: CliSession, name: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
-/** The API takes an unknown queue for an empty one, which would hide a typing error. */
+/** Throws for an unknown queue. The API treats one as empty, which would hide a typo. */
 async function find(session: CliSession, name: string) {
   const { queues } = await session.cluster()
   const { items, version } = await queues.list(session.call)

@@ -1,3 +1,7 @@
+/**
+ * `skein raft`: verifies, dumps or recovers the Raft log in the data directory of a stopped manager. It works on the files, and
+ * contacts no cluster.
+ */
 import { basename, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { formatMemory } from '../../../base/text/size-text.js'

@@ -1,3 +1,7 @@
+/**
+ * The CLI's security commands: `skein token` for join tokens, `skein ca` for the cluster's certificate authority, and
+ * `skein lock` and `skein unlock`, which encrypt and decrypt a stopped peer's keys with a passphrase.
+ */
 import { Argument, type Command } from 'commander'
 import type { NodeRole } from '../../../model/nodes/node.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'

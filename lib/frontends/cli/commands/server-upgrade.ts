@@ -1,3 +1,7 @@
+/**
+ * `skein server upgrade`: backs up the cluster, then upgrades a context's servers one at a time over SSH. A context is a
+ * cluster's credential and SSH targets, saved under a name on the user's machine.
+ */
 import { dirname, join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { invalidOption } from '../../../model/options.js'
@@ -35,7 +39,8 @@ async function upgrade(
   const { context, ...options } = serverOptions(session, flags)
   if (context === undefined)
     throw invalidOption('context', 'context: none is in use; skein server add user@host creates one', undefined)
-  // Each run has a file of its own, so a resumed run keeps the backup from before the first switch.
+  // The file name contains the time, so resuming an upgrade does not overwrite the backup made before the first server was
+  // upgraded.
   const time = new Date(deps.clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, '')
   const usual = join(dirname(contextsFile(deps) ?? ''), 'backups', `before-upgrade-${time}.skein`)
   const [backup, node] = [resolve(deps.cwd, flags.backup ?? usual), flags.node && resolve(deps.cwd, flags.node)]

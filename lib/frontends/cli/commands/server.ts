@@ -1,3 +1,8 @@
+/**
+ * `skein server add`, `ls`, `rm` and `install`: parse the flags, ask the user to confirm the plan, and call the installer in
+ * `frontends/servers`. The commands that use SSH act on a context: a cluster's credential and SSH targets, saved under a name on
+ * the user's machine.
+ */
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { invalidOption } from '../../../model/options.js'
@@ -72,7 +77,7 @@ export function addServerCommands(program: Command, withSession: WithSession): v
   withSettings(withPlan(local), up).action(withSession(install))
 }
 
-/** A command that reaches the servers of a context. */
+/** Adds a subcommand with the flags needed to reach a context's servers over SSH. */
 export function remoteCommand(server: Command, usage: string, description: string): Command {
   return server
     .command(usage)
@@ -100,7 +105,7 @@ export function withNode(command: Command): Command {
     .option('--node-sha256 <sum>', 'expected SHA-256 checksum of the Node file or download, instead of the pinned one')
 }
 
-/** Each flag is checked as `skein up` checks it, and travels as text. */
+/** Adds the flags of `skein up` that apply to every server. Values are validated by its parsers, but are passed on as text. */
 function withSettings(command: Command, up: Command): Command {
   withNode(command).optionsGroup('Settings applied to every server:')
   for (const name of sharedFlags) {
@@ -120,6 +125,7 @@ function withSettings(command: Command, up: Command): Command {
     .option('--unset <name>', 'remove a setting or a variable, such as acme-directory; may be repeated', collectValues)
 }
 
+/** Collects the flags and environment variables for the servers' peers. A `null` value removes a setting. */
 function settingsOf({ deps }: CliSession, flags: InstallFlags): ServerSettings {
   const flagValue = (name: string) => Reflect.get(flags, new Option(`--${name}`).attributeName())
   const unset = (flags.unset ?? []).map((name) => [name.replace(/^--/, ''), null] as const)
@@ -139,7 +145,10 @@ function settingsOf({ deps }: CliSession, flags: InstallFlags): ServerSettings {
   }
 }
 
-/** The context, the question and the progress of a command. Changes of the context are stored. */
+/**
+ * Builds the installer's options: the selected context, and callbacks that confirm the plan, print progress and save changes to
+ * the context.
+ */
 export function serverOptions(
   session: CliSession,
   flags: ServerFlags,
@@ -151,7 +160,7 @@ export function serverOptions(
   const stored = newName === undefined ? chosenContext(deps, options) : contexts.find(({ name }) => name === newName)
   const direct =
     stored === undefined && newName === undefined ? (options.connect ?? (deps.env.SKEIN_CONNECT || undefined)) : undefined
-  // Otherwise a variable that was meant for other commands would found a second cluster.
+  // Without this check, a variable that was meant for other commands would cause a second cluster to be bootstrapped.
   if (
     stored === undefined &&
     (newName ?? direct) === undefined &&
@@ -164,6 +173,7 @@ export function serverOptions(
   )
   const name = stored?.name ?? newName ?? free ?? ''
   const connect = stored?.connect ?? direct
+  // An empty `connect` removes the context.
   const store = async ({ connect, targets, nodes }: ServerContext): Promise<void> => {
     const before = readContexts(deps).contexts.find((each) => each.name === name)
     const after: SavedContext = {
@@ -209,7 +219,7 @@ async function confirm(
   return /^y(?:es)?$/i.test(new TextDecoder().decode(await deps.readStdin({ line: true })).trim())
 }
 
-/** Prints the outcome, without the context's key. */
+/** Prints the outcome. The context is left out because it contains the cluster's credential. */
 export function printServerChange(
   { output }: CliSession,
   { plan, isApplied, warnings }: ServerChange,
@@ -254,7 +264,10 @@ async function restoreOf(session: CliSession, flags: RestoreFlags) {
   return { ...target, passphrase: await passphraseOf(session), run, rehearse, skipCompletedJobs, onProgress }
 }
 
-/** The new servers are probably reached in the same way as the lost ones. */
+/**
+ * Chooses the context for a restore. The SSH config is inherited, because the new servers are probably reached in the same way as
+ * the lost ones.
+ */
 function withRestoreContext(session: CliSession, targets: readonly string[], flags: InstallFlags): InstallFlags {
   const { contexts, current } = readContexts(session.deps)
   const newContext = flags.newContext ?? session.options.context ?? contextFor(contexts, targets)
@@ -263,7 +276,10 @@ function withRestoreContext(session: CliSession, targets: readonly string[], fla
   return { ...flags, newContext, ...(sshConfig !== undefined && { sshConfig }) }
 }
 
-/** A rebuild takes over the context whose servers it takes over, which may be its own earlier one. Other contexts stay. */
+/**
+ * Returns the name of a context whose servers are all among the targets, such as one from an earlier attempt at this restore.
+ * Otherwise returns an unused name.
+ */
 function contextFor(contexts: readonly SavedContext[], targets: readonly string[]): string {
   const own = contexts.find(({ ssh }) => ssh?.targets.every((target) => targets.includes(target)))
   const names = ['restored', ...contexts.map((_, at) => `restored-${at + 2}`)]

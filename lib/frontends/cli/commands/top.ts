@@ -1,4 +1,4 @@
-/** `skein top`. */
+/** `skein top`: shows the resource usage of nodes, services and tasks, and refreshes it live on a terminal. */
 import { Argument, type Command, Option } from 'commander'
 import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -26,7 +26,10 @@ interface TopFlags {
 
 /** Nodes measure their tasks this often. */
 const refreshMs = 2_000
-/** The metrics of tasks cost a call to each of their nodes, so more tasks are shown only on request. */
+/**
+ * Task metrics cost one call to each node that runs the tasks. Above this many tasks, their table is shown only on request or
+ * with a filter.
+ */
 const unaskedTasksMax = 1_000
 const [home, eraseLine, eraseBelow] = ['\x1b[H', '\x1b[K', '\x1b[J']
 
@@ -66,7 +69,10 @@ async function top(session: CliSession, what: TopSubject | undefined, flags: Top
   return exitCodes.done
 }
 
-/** After a failed reading the old metrics are gone from the screen, so that they cannot pass for current ones. */
+/**
+ * Yields a frame for each refresh. A failed read yields one without metrics, so that old values are not mistaken for current
+ * ones.
+ */
 async function* frames({ deps, signal }: CliSession, first: TopFrame, read: () => Promise<TopFrame>): AsyncGenerator<TopFrame> {
   for (let frame = first; !signal.aborted; ) {
     yield frame

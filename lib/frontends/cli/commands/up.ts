@@ -1,3 +1,7 @@
+/**
+ * `skein up`: runs a peer (one node of a cluster) in the foreground until it is signalled or fails. It turns the flags into
+ * `createPeer` options, prints how to reach the peer, and exits with a code that tells a supervisor whether a restart can help.
+ */
 import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { deferred } from '../../../base/async/deferred.js'
@@ -156,7 +160,8 @@ async function up(deps: CliDeps, options: UpOptions): Promise<number> {
     const restoreData =
       target && (await (await import('./data/rebuild-here.js')).prepareRebuild(deps, target, { ...all, dir }, options))
     const isFounding = all.join === undefined && !existsSync(`${dir}/identity.json`)
-    // A boot must not wait for a quorum, because the other managers may be away for long.
+    // Readiness is also reported during a long wait. The host's boot must not wait for a quorum, because the other managers may
+    // be down for a long time.
     const peer = await deps.createPeer({ ...all, logger: warningsTo(deps, notifyReady) })
     if (!options.kubernetes) await rememberEngine(deps, options, dir)
     notifyReady()
@@ -209,7 +214,7 @@ function peerOptions(deps: CliDeps, options: UpOptions, dir: string, signal: Abo
   const { SKEIN_JOIN } = deps.env
   const passphrase = passphraseIn(deps)
   const join = options.join ?? SKEIN_JOIN
-  // An empty value usually comes from an unset shell variable. Ignoring it would make each peer found its own cluster.
+  // An empty value usually comes from an unset shell variable. Ignoring it would make each peer bootstrap its own cluster.
   if (options.join === undefined && SKEIN_JOIN === '')
     throw new SkeinError(
       'ERR_SKEIN_INVALID_OPTION',
@@ -250,7 +255,7 @@ function peerOptions(deps: CliDeps, options: UpOptions, dir: string, signal: Abo
   }
 }
 
-/** `KIND=VALUE`, gathered over repeats. The values of one kind are joined with commas. */
+/** Collects repeated `KIND=VALUE` flags. The values of one kind are joined with commas. */
 function joined(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
   const [input, value] = pairOf(text)
   const kind = input.toLowerCase()

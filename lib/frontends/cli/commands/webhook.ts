@@ -1,3 +1,4 @@
+/** `skein webhook …`: manages the URL that the cluster notifies when a problem (a built-in alert) opens or resolves. */
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { decodeText } from '../../../base/text/decode-text.js'

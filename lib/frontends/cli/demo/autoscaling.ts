@@ -1,4 +1,7 @@
-/** The demo's service grows with its requests, sleeps without them, and is woken. */
+/**
+ * The autoscaling steps of `skein demo --script`: the service scales up under load, scales to zero (sleeps) when idle, and wakes
+ * on the next request.
+ */
 
 import type { DemoContext } from './context.js'
 import { fetchText, msSince, pollUntil, waitForRunning } from './observe.js'
@@ -8,7 +11,7 @@ const service = 'demo_web'
 /** The demo's client sends 40 requests a second, and half as many on a busy host. */
 const autoscale = { min: 0, max: 5, requestsPerSecond: 4, downAfterMs: 1_000 }
 
-/** Ends the traffic. */
+/** Runs the autoscaling checks. They stop the background traffic, and do not restart it. */
 export async function playAutoscaling({ fleet, cluster, ms, check }: DemoContext, traffic: DemoTraffic): Promise<void> {
   await check('the requests make it grow to 5 by itself', async () => {
     const fromMs = performance.now()

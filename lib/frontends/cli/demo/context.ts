@@ -1,4 +1,4 @@
-/** What the scenes of the demo share. */
+/** Types shared by the steps of `skein demo --script`, which injects failures into a local cluster and checks that it recovers. */
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { DemoFleet } from './fleet.js'
 
@@ -13,7 +13,7 @@ export interface DemoContext {
   check(name: string, claim: () => Promise<string | undefined>): Promise<void>
 }
 
-/** Milliseconds from the event named to the state named; undefined while it has not been reached. */
+/** How long each step of the scenario took, in milliseconds. A field is undefined until its step has completed. */
 export interface DemoTimes {
   leader?: number
   allRunning?: number

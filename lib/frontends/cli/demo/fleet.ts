@@ -1,3 +1,4 @@
+/** Starts, kills and partitions the peers of `skein demo`. Each peer is a child process that runs `skein up`. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { on, once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -42,9 +43,9 @@ const readyTimeoutMs = 30_000
 export class DemoFleet implements AsyncDisposable {
   readonly dir: string
   readonly peers: DemoPeer[] = []
-  /** What the running peers' failure detectors believe. */
+  /** Which peers the running peers' failure detectors consider alive, suspect or dead. */
   readonly livenessReports = new LivenessReports()
-  /** Takes a line whenever a peer becomes suspect, dead or alive again. */
+  /** Called with a line of text whenever a peer becomes suspect, dead or alive again. */
   onGossip: ((line: string) => void) | undefined
   /** When `kill` last ended a peer, by `performance.now()`. */
   lastKillMs = Number.NEGATIVE_INFINITY
@@ -82,7 +83,7 @@ export class DemoFleet implements AsyncDisposable {
     return peer
   }
 
-  /** Starts the peer and waits until it is ready. Without `joinString` it resumes from its directory or founds a cluster. */
+  /** Starts the peer and waits until it is ready. Without `joinString` it resumes from its directory or bootstraps a cluster. */
   async start(peer: DemoPeer, joinString?: string, flags: readonly string[] = []): Promise<ReadyLine> {
     const args = [this.#program, 'up', '--dir', peer.dir, '--name', peer.name, '--invite', '--format', 'json', ...flags]
     if (joinString !== undefined) args.push('--join', joinString)
@@ -132,7 +133,7 @@ export class DemoFleet implements AsyncDisposable {
     await this.#order(peer, 'healed')
   }
 
-  /** Applies the order at both ends of each of the host's links. */
+  /** Sends the command to both ends of each of the peer's connections. */
   async #order(peer: DemoPeer, links: LinkCommand['links']): Promise<void> {
     const names = peer.ready === undefined ? [] : [peer.ready.id, peer.ready.address]
     const live = this.peers.filter((each) => this.alive(each))
@@ -158,7 +159,7 @@ export class DemoFleet implements AsyncDisposable {
     return [...this.#seen.values()].filter(isRunning)
   }
 
-  /** Stops every peer (which stops its tasks), then removes the directory. Any number of times. */
+  /** Stops every peer (which stops its tasks), then removes the directory unless it is to be kept. Safe to call repeatedly. */
   async stop(): Promise<void> {
     this.recordProcesses()
     await Promise.all(this.peers.map((peer) => this.#stopOne(peer)))
@@ -175,7 +176,7 @@ export class DemoFleet implements AsyncDisposable {
     if (child === undefined || !this.alive(peer)) return
     const gone = once(child, 'exit')
     child.kill('SIGTERM')
-    // A peer that does not end in time is a bug; the check of left-over processes will say so.
+    // A peer that does not exit in time has a bug. Kill it so that the demo can finish.
     const late = setTimeout(() => child.kill('SIGKILL'), 20_000)
     await gone
     clearTimeout(late)
@@ -183,7 +184,7 @@ export class DemoFleet implements AsyncDisposable {
   }
 }
 
-/** Sends the order and waits until the peer confirms it or exits. */
+/** Sends the command over IPC and waits until the peer confirms it or exits. */
 async function sendCommand({ name, process: child }: DemoPeer, order: LinkCommand): Promise<void> {
   if (child === undefined) throw new Error(`${name} does not run`)
   const reports = on(child, 'message', { close: ['exit'] }) as AsyncIterable<[DemoPeerReport]>

@@ -1,6 +1,6 @@
 /**
- * Cleans up after a demo that went away without doing so itself (SIGKILL, a crash of the host's terminal): reads pids of peers
- * from its standard input; when that ends, kills those that still run and removes the directory.
+ * A separate process that cleans up if `skein demo` exits without doing so, for example after SIGKILL. It reads the peers' pids
+ * from stdin. When stdin closes, it kills those that still run and removes the demo's directory, unless that is to be kept.
  */
 import { rm } from 'node:fs/promises'
 import { createInterface } from 'node:readline'

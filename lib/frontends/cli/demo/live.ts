@@ -1,3 +1,7 @@
+/**
+ * The interactive mode of `skein demo`. It starts a local cluster of five peers with a web service, and lets the user kill and
+ * restart peers, scale and roll out updates from the keyboard.
+ */
 import { messageOf } from '../../../base/errors.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Status } from '../../../protocol/contract/status.js'
@@ -14,7 +18,7 @@ const requestTimeoutMs = 2_000
 const eventsRetained = 100
 const service = 'demo_web'
 
-/** What is known of the cluster at this moment; `cluster` is there once it is founded. */
+/** The latest known state of the cluster. `cluster` is set once it has been bootstrapped. */
 interface Scene {
   cluster: DemoCluster | undefined
   traffic?: DemoTraffic
@@ -31,7 +35,9 @@ interface Stage {
   draw(): void
 }
 
-/** The demo for people: a table that redraws on a terminal (one line per change elsewhere) and keys that break and fix things. */
+/**
+ * Runs until the user quits, and returns the exit code. Redraws a table on a terminal, and otherwise prints one line per change.
+ */
 export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStream, keep: 'keep' | 'remove'): Promise<number> {
   const ending = new AbortController()
   const end = (): void => ending.abort()
@@ -91,7 +97,7 @@ function setStage(out: NodeJS.WriteStream, fleet: DemoFleet, ending: AbortContro
     out.write(paint(drawDemoFrame({ status, processes, nodes, tasks, events, requests, nowMs: Date.now(), ...size })))
   }
   const print = (text: string): void => {
-    // Stopping the peers fails the calls in progress, which is no news to someone who has quit.
+    // Stopping the peers fails the calls in progress. Those errors are not shown once the user has quit.
     if (ending.signal.aborted || events.at(-1)?.text === text) return
     const atMs = performance.now() - startedMs
     events.push({ atMs, text })

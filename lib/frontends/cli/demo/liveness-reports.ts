@@ -2,7 +2,7 @@
 
 export type Liveness = 'alive' | 'suspect' | 'dead'
 
-/** One peer's failure detector has changed its mind about the node with this id. */
+/** One peer's failure detector reports a new state for the node with this id. */
 export interface LivenessReport {
   readonly node: string
   readonly state: Liveness
@@ -10,12 +10,12 @@ export interface LivenessReport {
 
 const worstFirst: readonly Liveness[] = ['dead', 'suspect', 'alive']
 
-/** All peers are given by name. */
+/** The latest state that each peer (the observer) has reported for each other peer (the member). Peers are identified by name. */
 export class LivenessReports {
   /** By observer, then by member. */
   readonly #views = new Map<string, Map<string, Liveness>>()
 
-  /** The worst that any observer believes of the member. Undefined if none has reported on it. */
+  /** The worst state that any observer reports for the member. Undefined if none has reported on it. */
   of(member: string): Liveness | undefined {
     const states = [...this.#views.values()].map((view) => view.get(member))
     return worstFirst.find((state) => states.includes(state))

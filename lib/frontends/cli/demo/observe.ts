@@ -33,7 +33,7 @@ export async function leaderOf(cluster: Cluster, fleet: DemoFleet): Promise<Demo
   return fleet.peer(leader?.name ?? '')
 }
 
-/** Waits until exactly `count` tasks run on live peers, each in its own slot and with the desired state `waitForRunning`. */
+/** Waits until exactly `count` tasks run on live peers, each in its own slot and with the desired state `running`. */
 export async function waitForRunning(cluster: Cluster, fleet: DemoFleet, count: number): Promise<readonly Task[]> {
   let tasks: readonly Task[] = []
   await pollUntil(`${count} of ${count} running on live nodes`, async () => {

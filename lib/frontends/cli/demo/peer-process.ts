@@ -26,7 +26,7 @@ process.on('message', ({ links, names }: LinkCommand) => {
 })
 
 function sendToParent(report: DemoPeerReport): void {
-  // The callback takes the error of a channel that has closed.
+  // The callback swallows the error if the IPC channel has closed.
   process.send?.(report, () => undefined)
 }
 

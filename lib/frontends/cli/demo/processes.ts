@@ -1,6 +1,7 @@
+/** Inspects the host's processes through /proc, so that `skein demo` can check that it leaves none running. */
 import { readdirSync, readFileSync } from 'node:fs'
 
-/** A process and when it began, in clock ticks since boot: a reused pid is another process. */
+/** Identifies a process by pid and start time (clock ticks since boot), so that a reused pid is not mistaken for it. */
 export interface ProcessId {
   readonly pid: number
   readonly startedAt: string

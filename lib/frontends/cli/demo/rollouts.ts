@@ -6,7 +6,7 @@ import type { DemoContext } from './context.js'
 import { checkAllRespond, msSince, waitForRunning } from './observe.js'
 
 const service = 'demo_web'
-/** Each task gets a free port, so two tasks of a slot may overlap. A short monitoring keeps the demo brisk. */
+/** Each task gets a free port, so a replica's old and new tasks can overlap. A short monitoring period keeps the demo fast. */
 const update = { order: 'start-first', monitorMs: 500 } as const
 const crashMessage = 'cannot read its settings'
 
@@ -27,7 +27,7 @@ export async function rollOutGood(cluster: Cluster): Promise<string | undefined>
 /** Rolls out a release that crashes, and returns why it was rolled back. @throws if the rollout ends in any other way */
 export async function rollOutBad(cluster: Cluster): Promise<{ readonly reason: string; readonly lines: readonly string[] }> {
   const command = [process.execPath, '-e', `console.error('${crashMessage}'); process.exit(1)`]
-  // On a busy host, even a crash takes its time.
+  // Monitor for longer, because on a busy host the task may take a while to crash.
   const patient = { ...update, monitorMs: 30_000 }
   try {
     await cluster.services.update(service, (spec) => ({ ...spec, update: patient, task: { ...spec.task, command } }), {

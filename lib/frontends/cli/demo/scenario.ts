@@ -1,3 +1,7 @@
+/**
+ * The scenario of `skein demo --script`. It starts five local peers and deploys a web service, then kills and partitions peers,
+ * scales and updates the service, and checks the cluster after each step.
+ */
 import { messageOf } from '../../../base/errors.js'
 import { loadStack } from '../../../features/stacks/compose/index.js'
 import { connect } from '../../../peer/client/connect.js'

@@ -9,7 +9,7 @@ import type { Liveness } from './liveness-reports.js'
 export interface DemoProcess {
   readonly name: string
   readonly role: 'manager' | 'worker'
-  /** What the other peers' failure detectors believe of it. */
+  /** Its state according to the other peers' failure detectors. */
   readonly gossip: Liveness | undefined
   readonly lifecycle:
     | { readonly state: 'starting' }
@@ -19,7 +19,7 @@ export interface DemoProcess {
 
 /** One moment of the demo, as people see it. */
 export interface DemoFrame {
-  /** undefined until the cluster is founded. */
+  /** Undefined until the cluster has been bootstrapped. */
   readonly status:
     | { readonly cluster: string; readonly term: number; readonly stale: boolean; readonly quorum: Quorum }
     | undefined
@@ -42,7 +42,7 @@ interface Quorum {
 
 const keys = '[k] kill the leader  [w] kill a worker  [r] revive  [+] [-] scale  [u] update  [b] bad  [q] quit'
 const keysShort = 'kill [k] leader [w] worker; [r] revive [+] [-] [u] update [b] bad [q] quit'
-/** A narrower terminal has no room for the column ROLE, which the names tell too. */
+/** A narrower terminal omits the ROLE column. The node names show the role too. */
 const roleWidthMin = 90
 const eventsMax = 8
 const eventsLeast = 2
@@ -107,10 +107,10 @@ function nodeLines({ processes, nodes, status, width }: DemoFrame): readonly str
 }
 
 function taskLines({ tasks, processes, nowMs }: DemoFrame): readonly string[] {
-  // A task dies with its peer. The record says so only later, and never while there is no quorum.
+  // A task dies with its peer, but the cluster's record is updated only later, and not at all without a quorum.
   const isLost = ({ nodeName, observed }: Task): boolean =>
     !isTerminal(observed) && processes.some(({ name, lifecycle }) => name === nodeName && lifecycle.state === 'dead')
-  // A slot shows its live tasks, which are two during an exchange, or else its newest task.
+  // Each replica shows its live tasks (two while one replaces the other), or else its newest task.
   const isLive = ({ desired, observed, away }: Task): boolean =>
     (desired === 'running' || desired === 'ready') && !isTerminal(observed) && !away
   const hides = (other: Task, task: Task): boolean =>

@@ -4,7 +4,7 @@ import type { DemoCluster, DemoContext } from './context.js'
 import type { DemoFleet, DemoPeer } from './fleet.js'
 import { addressOf, clientUrl, clientUrlOf, fetchText, leaderOf, msSince, pollUntil, waitForRunning } from './observe.js'
 
-/** How long a host is cut off: enough for an election, less than a node may be silent before its tasks move. */
+/** How long a host is cut off: long enough for an election, but too short for its tasks to be rescheduled. */
 const silenceMs = 4_000
 /** How long to watch for a late restart after the partition heals. */
 const settleMs = 1_500
@@ -117,7 +117,7 @@ function attemptsOf(tasks: readonly { readonly id: string }[]): readonly string[
   return tasks.map(({ id }) => id)
 }
 
-/** Waits until the manager itself knows what was written while it was cut off. */
+/** Waits until the manager's own replica has the key that was written while it was cut off. */
 async function follows(fleet: DemoFleet, manager: DemoPeer): Promise<void> {
   const own = await connect(clientUrlOf(manager, fleet))
   try {

@@ -77,7 +77,10 @@ export function describeCounts({ sent, failed }: RequestCounts): string {
   return `${failed} of ${sent} requests failed`
 }
 
-/** A random port below the kernel's own range, in which the demo's peers could take the port before it is published. */
+/**
+ * Picks a random free port below the kernel's ephemeral range. Inside that range, a demo peer could take the port before it is
+ * published.
+ */
 async function freePort(attemptsLeft = 100): Promise<number> {
   const server = createServer().listen(10_100 + Math.floor(Math.random() * 9_900), host)
   try {

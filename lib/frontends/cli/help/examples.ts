@@ -1,7 +1,7 @@
-/** The examples in each command's help. A test parses every line, and finds a command that has none. */
+/** The examples in each command's help. A test parses every line, and fails if a command has no example. */
 import type { Command } from 'commander'
 
-/** A command that has subcommands shows its first lines. */
+/** The most examples that one command shows. A command with subcommands shows the first of theirs. */
 const displayedMax = 3
 
 const examples = `

@@ -1,7 +1,7 @@
 import { ageText } from '../../../model/data/transfer.js'
 import type { BackupStatus } from '../../../protocol/contract/data/off-site.js'
 
-/** The row of `skein status`. A cluster without a schedule or a run has none. */
+/** Formats the backup row of `skein status`. There is no row if the cluster has neither a schedule nor a successful backup. */
 export function backupLines({ schedule, lastGood }: BackupStatus, nowMs: number): readonly string[] {
   if (schedule === undefined && lastGood === undefined) return []
   const last = lastGood ? `the last good backup is ${ageText(nowMs - lastGood.startedAt.getTime())} old` : 'no good backup yet'

@@ -1,4 +1,4 @@
-/** Stdout in place of a file, for the commands that take `-`. */
+/** Writes binary data to stdout, for the commands that accept `-` as their output file. */
 import { invalidOption } from '../../../model/options.js'
 import type { CliDeps } from '../deps.js'
 

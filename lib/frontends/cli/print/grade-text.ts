@@ -1,3 +1,7 @@
+/**
+ * Formats the results of `skein lab check`, which grades a student's Raft implementation in stages by seeded simulation. A
+ * failure's `story` lists the steps that led to it, and its `claim` is the property that was violated.
+ */
 import { commandText } from '../../../base/text/command-text.js'
 import type { SeedRange, StageResult, StoryStep } from '../../../lab/grader/report.js'
 import type { OutputLines } from './output.js'
@@ -5,7 +9,7 @@ import type { OutputLines } from './output.js'
 interface Context {
   readonly file: string
   readonly seeds: SeedRange
-  /** Later stages usually fail for the same mistake, so only the first failure gets its story. */
+  /** Later stages usually fail because of the same mistake, so the steps are printed only for the first failure. */
   readonly isFirstFailure: boolean
 }
 

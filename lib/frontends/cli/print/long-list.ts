@@ -80,7 +80,7 @@ class Lines<Item> implements Writer<Item> {
   }
 }
 
-/** One JSON value, whatever happens: `{ "items", "version", "stale" }`, or `{ "items", "error" }` when it broke off. */
+/** Always produces one valid JSON value: `{ "items", "version", "stale" }`, or `{ "items", "error" }` if reading fails part way. */
 class JsonList<Item extends { readonly version: number }> implements Writer<Item> {
   readonly #jsonOf: (item: Item) => object
   #text = ''

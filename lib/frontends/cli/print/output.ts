@@ -1,3 +1,4 @@
+/** Prints the results and messages of CLI commands, as selected by `--format` and `--quiet`. */
 import { isUtf8 } from 'node:buffer'
 import { escapeControls, visibleJson } from '../../../base/text/escape-controls.js'
 import { type InNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
@@ -82,7 +83,7 @@ export class Output {
     else this.#text(this.#format(text))
   }
 
-  /** Resolves when there is room for more. */
+  /** Resolves when stdout and stderr can accept more output (backpressure). */
   async ready(): Promise<void> {
     await this.#deps.stdout.ready()
     await this.#deps.stderr.ready()

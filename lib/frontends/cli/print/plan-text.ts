@@ -1,4 +1,4 @@
-/** The plan of a change as lines for people. Pure. */
+/** Formats the plan (dry run) of a service change or node drain, and chooses its exit code. No I/O happens here. */
 
 import type { DrainedService, FieldChange, PlannedStep, ServicePlan } from '../../../model/tasks/service-plan.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'

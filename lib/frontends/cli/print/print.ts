@@ -1,3 +1,4 @@
+/** Text formatting for the CLI: tables, colours, display widths, durations and sizes. */
 import pc from 'picocolors'
 import { escapeControls } from '../../../base/text/escape-controls.js'
 import type { TextSink } from '../deps.js'
@@ -5,7 +6,7 @@ import type { TextSink } from '../deps.js'
 export interface Column<Item> {
   readonly head: string
   readonly text: (item: Item) => string
-  /** Colour is never the only sign: the text says the same. */
+  /** The cell's colour. The text must convey the same information without it. */
   readonly tone?: (item: Item) => TextTone
 }
 

@@ -1,4 +1,4 @@
-/** The list of problems as `skein status` prints it. Pure. */
+/** Formats the cluster's problems (built-in alerts) for `skein status`. No I/O happens here. */
 
 import { ageText } from '../../../model/data/transfer.js'
 import { describeScope } from '../../../model/problem.js'

@@ -1,4 +1,7 @@
-/** Shows progress on stderr: a redrawn block on a terminal, otherwise one line per change. */
+/**
+ * Shows the progress of a deploy, stop or drain on stderr: a redrawn block on a terminal, otherwise one line per change. A slot
+ * is one replica of a service, such as `web.2`. A task is `away` when its node is down.
+ */
 
 import { waitsForData } from '../../../model/data/volume.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
@@ -100,7 +103,7 @@ export class LineRenderer implements ProgressRenderer {
 
   #nameAway({ last: { away = [] }, named }: Printed): void {
     for (const { task, name, node } of away) {
-      // A task that was named as slow to stop is named again when its node goes down.
+      // A task that was listed as slow to stop is listed again when its node goes down.
       if (named.has(`${task} away`)) continue
       named.add(`${task} away`)
       this.#print(awayText(name, node))

@@ -1,4 +1,6 @@
-/** Shows the events of a call that waits, on stderr. Ctrl-C stops the waiting; what was asked for goes on. */
+/**
+ * Prints progress events on stderr while a command waits for the cluster. Ctrl-C stops only the waiting: the operation continues.
+ */
 
 import { isSkeinError } from '../../../base/errors.js'
 import { visibleMessage } from '../../../base/text/escape-controls.js'
@@ -46,7 +48,7 @@ export function printNotice(session: CliSession, { type, about, text, details = 
   else session.output.print([`${prefix}${text}`, ...details.map((line) => `  ${line}`)])
 }
 
-/** Prints what has worked, and all failures except the first, which is the command's own. */
+/** Prints the services that converged, and all errors except the first, which is printed when the command fails with it. */
 function printUnmet({ output }: CliSession, outcomes: readonly GoalOutcome[], errors: readonly Error[]): void {
   for (const each of outcomes) if (each.error === undefined && each.goal.type === 'converged') output.print(reachedText(each))
   for (const error of errors)

@@ -16,7 +16,10 @@ export function reportRollback({ output }: CliSession, { name, spec, previous, r
   for (const text of [...dataSwitchWarnings(previous, spec), ...guardWarnings(previous, spec)]) output.warn(text)
 }
 
-/** The lines of `service update`. The user has not typed these values, so those that a viewer may not see are hidden. */
+/**
+ * Lists the changed settings as `service update` does. The user did not type these values, so those that the viewer role may not
+ * see are hidden.
+ */
 export function changeLines(was: ServiceSpec, now: ServiceSpec): readonly string[] {
   const real = settingDifferences(was, now)
   const redacted = settingDifferences(withoutValues(was) as ServiceSpec, withoutValues(now) as ServiceSpec)

@@ -1,4 +1,4 @@
-/** Prints what has become of changed services. */
+/** Formats the outcome of a deploy or update for each service: its addresses, its JSON entry, and any rollback. */
 
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { ServiceOutcome } from '../../../protocol/contract/waiting.js'
@@ -14,7 +14,10 @@ const webPorts = new Set([80, 3000, 4000, 4173, 5000, 5173, 8000, 8080, 8081, 88
 
 type Published = Pick<Service, 'name' | 'spec' | 'ports'>
 
-/** A client's URLs assume HTTP for every unknown port. It is printed only if the port's number, name or use suggests it. */
+/**
+ * The client's URLs assume HTTP for every unknown port. This keeps `http://` only if the port's number, name or health check
+ * suggests HTTP.
+ */
 function withoutGuessedScheme({ spec, ports = [] }: Published, url: string): string {
   const port = ports.find(({ published, protocol }) => protocol !== 'udp' && url.endsWith(`:${published}`))
   // Without a target, the task listens on $PORT, which is the convention of web apps.

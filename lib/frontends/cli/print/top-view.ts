@@ -79,7 +79,7 @@ export function sortByUsage<Item extends UsageFigures>(items: readonly Item[], b
   return metric === undefined ? items : items.toSorted((a, b) => (b[metric] ?? -1) - (a[metric] ?? -1))
 }
 
-/** The tables share the screen's height. A short table leaves its rest to the others. */
+/** The tables share the screen's height. Rows that a short table does not need go to the others. */
 export function topLines(
   frame: TopFrame,
   { showsNamespaces, width, height = Number.POSITIVE_INFINITY }: TopScreen,

@@ -1,4 +1,7 @@
-/** Shows the progress of transfers on stderr: one redrawn line on a terminal, otherwise a line for each phase and every few seconds. */
+/**
+ * Shows the progress of volume transfers (moves, snapshots and restores) on stderr: one redrawn line on a terminal, otherwise a
+ * line for each phase and every few seconds.
+ */
 import { formatMemory } from '../../../base/text/size-text.js'
 import { undoHint } from '../../../model/data/restore.js'
 import { isFinalPhase } from '../../../model/data/transfer.js'

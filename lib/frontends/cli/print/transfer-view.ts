@@ -1,4 +1,4 @@
-/** Shows the progress of long transfers on stderr. */
+/** Shows the progress of file and image uploads on stderr. */
 import { formatMemory } from '../../../base/text/size-text.js'
 import type { CliSession } from '../session.js'
 

@@ -1,4 +1,7 @@
-/** The settings of `autoscale`. `skein service autoscale` has them without their prefix. */
+/**
+ * The `--autoscale-*` flags of `skein service create` and `update`, each with its path in the spec. `skein service autoscale` has
+ * the same flags without the prefix.
+ */
 import { InvalidArgumentError } from 'commander'
 import { asCount, asDuration, asOptionalText, type ValueSetting, value } from './setting.js'
 

@@ -1,4 +1,7 @@
-/** Applies the changes requested by flags to a spec. Pure. */
+/**
+ * Applies the flags of `skein service create` and `update` to a service spec. A setting describes one flag, and the path in the
+ * spec that it sets. No I/O happens here.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'

@@ -1,4 +1,7 @@
-/** The flags for images, mounts, ports and containers. Their names are those of `docker service create`. */
+/**
+ * The flags of `skein service create` and `update` for images, mounts, ports, routes and containers, named as in
+ * `docker service create`. Each entry gives the flag, its path in the service spec and its help text.
+ */
 import { InvalidArgumentError } from 'commander'
 import type { Mount } from '../../../model/data/mount.js'
 import type { Route } from '../../../model/traffic/http-route.js'

@@ -1,4 +1,4 @@
-/** What differs between two specs of a service, in words: one line for each setting. Pure. */
+/** Describes how two specs of a service differ, with one line of text for each changed setting. No I/O happens here. */
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { itemsOf, valueAt } from './change.js'
@@ -29,7 +29,7 @@ const unflagged: readonly SpecSetting[] = [
   map('pre-deploy-env', 'preDeploy.env', '', { show: ofPair.nameOf }),
 ]
 
-/** In the order of the table of settings. A default that is written out is no difference. */
+/** Returns the differences in the order of `specSettings`. Setting a default value explicitly does not count as one. */
 export function settingDifferences(was: ServiceSpec, now: ServiceSpec): readonly SettingDifference[] {
   return [...specSettings, ...unflagged].flatMap((setting: SpecSetting) =>
     setting.kind === 'value' ? ofValue(was, now, setting) : ofItems(was, now, setting),

@@ -127,7 +127,7 @@ export function routeName({ host = '*', path = '/' }: Route): string {
   return host + path
 }
 
-/** The values of request headers may be tokens, so a digest stands for each. */
+/** Formats a route for display. Request header values may be tokens, so each is replaced by a short hash. */
 export function routeText(route: Route): string {
   const digest = (value: string): string => value && `#${createHash('sha256').update(value).digest('hex').slice(0, 6)}`
   const { host: _host, path: _path, requestHeaders: headers, ...others } = route

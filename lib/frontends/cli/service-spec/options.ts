@@ -1,4 +1,9 @@
-/** Turns the table of settings into commander options, and parsed options into changes of a spec. */
+/**
+ * Turns `specSettings`, the table of service flags, into commander options, and parsed options into changes to a spec.
+ *
+ * `service update` has two forms: `update SERVICE` changes single settings, and `update --name SERVICE` replaces the whole spec,
+ * using the flags of `create`.
+ */
 
 import { type Command, InvalidArgumentError, Option, type OptionValues } from 'commander'
 import { SkeinError } from '../../../base/errors.js'

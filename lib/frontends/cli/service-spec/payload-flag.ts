@@ -16,7 +16,8 @@ export function configUse(flag: string): string | ConfigUse {
 }
 
 /**
- * The files of a process have a fixed owner and mode. Drops a mode that says the same, and refuses anything else.
+ * For a task that runs as a process, secret and config files have a fixed owner and mode. Drops a `mode` that equals the fixed
+ * one, and rejects any other mode, uid or gid.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export function forProcess<Use extends SecretUse | ConfigUse>(use: string | Use): string | Use {

@@ -1,4 +1,7 @@
-/** The flags for packing, affinity and generic resources. */
+/**
+ * The flags of `skein service create` and `update` for bin packing, affinity, rebalancing and generic resources. Each entry gives
+ * the flag, its path in the service spec and its help text.
+ */
 import { InvalidArgumentError } from 'commander'
 import { pairOf } from '../flags.js'
 import { asText, list, map, type SpecSetting, toggle, value } from './setting.js'

@@ -1,4 +1,7 @@
-/** The flags for health checks, rollouts, jobs and the order between services. */
+/**
+ * The flags of `skein service create` and `update` for health checks, rollouts, dependencies, snapshots and jobs. Each entry
+ * gives the flag, its path in the service spec and its help text. `none` lists the values that unset it in an update.
+ */
 import type { HealthCheck } from '../../../model/spec/health.js'
 import { type Dependency, resolveDependency } from '../../../model/spec/order.js'
 import { percent, ratio } from '../flags.js'

@@ -1,4 +1,7 @@
-/** How a setting of a service is described as a flag. */
+/**
+ * Types and builders for the table of `skein service` flags. A setting ties one flag to a path in the service spec, and defines
+ * how its value is parsed and displayed.
+ */
 
 import { InvalidArgumentError } from 'commander'
 import { commandText } from '../../../base/text/command-text.js'
@@ -37,7 +40,7 @@ export interface ValueSetting extends Common {
   readonly choices?: readonly string[]
   /** Values that clear the setting in an update. Without them a limit could never be removed. */
   readonly none?: readonly string[]
-  /** The path that such a value clears, if the settings beside this one mean nothing without it. */
+  /** The path to remove when the setting is cleared, if its sibling settings are meaningless without it. */
   readonly removes?: string
   /** The flag does not exist for `create` and `update --name`, which take the setting in another way. */
   readonly isUpdateOnly?: boolean

@@ -1,4 +1,7 @@
-/** Which containers a request means: the filters of a list, and the reference in a path. Pure. */
+/**
+ * Selects the containers that a Docker API request refers to, by the filters of `docker ps` or by a name or id in the path. Each
+ * skein task appears as one container. No I/O happens here.
+ */
 import { badRequest, DockerError } from '../errors.js'
 import type { DockerFilters } from '../filters.js'
 import { type ApiContainer, labelsOf } from './identity.js'
@@ -62,7 +65,11 @@ export function filterContainers(
   return limit > 0 ? found.slice(0, limit) : found
 }
 
-/** Takes what Docker takes, and also skein's id of a task, and `web.1` for the newest container of a slot. @throws {DockerError} 400, 404 */
+/**
+ * Finds a container by name, id or id prefix, as Docker does. Also accepts a skein task id, or a replica name such as `web.1`,
+ * which selects its running container or else its newest.
+ * @throws {DockerError} 400, 404
+ */
 export function resolveContainerRef(containers: readonly ApiContainer[], input: string): ApiContainer {
   const ref = input.replace(/^\//, '')
   const named = containers.find(({ name, task }) => ref === name || ref === task.id)

@@ -1,4 +1,7 @@
-/** Waits for the end of a container, and answers its removal. Terraform does both after it has removed a service. */
+/**
+ * The Docker API routes that wait for a container to exit and that remove it. Terraform calls both after removing a service.
+ * Containers are tasks of services, so a removal is always refused.
+ */
 import { pause } from '../../../base/pause.js'
 import { retryClassOf } from '../../../base/retry.js'
 import { isTerminal } from '../../../model/tasks/task.js'
@@ -37,7 +40,7 @@ async function* endOf(
   while (condition === 'removed' || !isTerminal(last.observed)) {
     await pause(clock, pollMs, signal)
     if (signal.aborted) return
-    // The wait outlives an election.
+    // Ignore retryable errors, so that the wait survives a leader election.
     const now = await cluster.tasks
       .get(task.id, { signal })
       .catch((error: unknown) => (retryClassOf(error) ? last : unlessGone(error)))

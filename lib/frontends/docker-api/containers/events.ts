@@ -1,4 +1,7 @@
-/** The events of containers, which follow from the changes of their tasks. */
+/**
+ * Derives Docker's container events (`create`, `start`, `die` and so on) from changes to skein's tasks, for the Docker API's
+ * `/events` stream.
+ */
 
 import { constants } from 'node:os'
 import { isUnready, reportedDeadlineMs } from '../../../model/spec/health.js'
@@ -21,7 +24,7 @@ const signals: Readonly<Record<string, number>> = constants.signals
 
 /** What happened to the container between two states of its task. `now` is undefined for a task that was deleted. Pure. */
 export function actionsOf(was: Task | undefined, now: Task | undefined): readonly string[] {
-  // A node that is away has not stopped its containers.
+  // Ignore `away` (the task's node is down), because an unreachable node may still be running its containers.
   const stepsOf = (task: Task | undefined): number => stepsDone[(task && stateOf({ ...task, away: false })) ?? 'none']
   const [before, after] = [stepsOf(was), stepsOf(now)]
   if (now === undefined) return before === 0 ? [] : [...(before === stepsDone.running ? ['die'] : []), 'destroy']
@@ -31,7 +34,10 @@ export function actionsOf(was: Task | undefined, now: Task | undefined): readonl
   return [...lifecycle.slice(before, after), ...(isStopping(now) && !isStopping(was) && !now.away ? ['kill'] : [])]
 }
 
-/** The container's new health, if it has changed. Only the task's reasons tell of a check that its image declares. Pure. */
+/**
+ * Returns the container's new health, if it has changed. A health check declared by the image shows only in the task's status
+ * reasons. Pure.
+ */
 export function healthChangeOf(was: Task | undefined, now: Task, { isChecked = false }): 'healthy' | 'unhealthy' | undefined {
   const fails = (task: Task | undefined): boolean =>
     task?.observed === 'failed'
@@ -43,7 +49,7 @@ export function healthChangeOf(was: Task | undefined, now: Task, { isChecked = f
   return isChecked || (was !== undefined && reportedDeadlineMs(was) > 0) ? 'healthy' : undefined
 }
 
-/** Returns a function for one stream, which must get the changes of services too. */
+/** Returns the translator for one event stream. Pass it service changes as well as task changes, because it caches the services. */
 export function containerEventsOf(deps: DockerApiDeps): (change: ObjectChange, at: Date) => Promise<readonly DockerEvent[]> {
   const services = new Map<string, Service | undefined>()
   const keep = (id: string, service: Service | undefined): void => {

@@ -1,4 +1,4 @@
-/** The commands that clients have created. Docker's API creates, starts and inspects a command in separate requests. */
+/** Keeps `docker exec` instances in memory, because Docker's API creates, starts and inspects each one in separate requests. */
 import { randomBytes } from 'node:crypto'
 import type { TerminalSize } from '../../../model/tasks/task-io.js'
 import { badRequest, DockerError } from '../errors.js'
@@ -22,9 +22,12 @@ export interface ExecInstance extends ExecSpec {
   exitCode?: number
 }
 
-/** Linux takes 128 KiB in one argument. */
+/** The size limit of one exec spec. For comparison, Linux allows 128 KiB in a single argument. */
 const execBytesMax = 256 * 1024
-/** Each command counts as at least `least`, so the book holds the last 4,096. The nodes bound those that run. */
+/**
+ * Each instance counts as at least `least` bytes, so the registry keeps up to the last 4,096. Running instances are never
+ * evicted; the nodes limit their number.
+ */
 const retainedBytes = { least: 8 * 1024, all: 32 * 1024 ** 2 }
 
 export class ExecRegistry {

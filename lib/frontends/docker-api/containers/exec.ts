@@ -31,7 +31,7 @@ const firstSize = { columns: 80, rows: 24 }
 /** Docker's code for a command that could not be run. */
 const notRunCode = 126
 
-/** The ends of a client's connection. */
+/** The input and output of the client's connection. */
 interface Attached {
   readonly input: Readable
   write(stream: 'stdout' | 'stderr', data: Uint8Array): Promise<void>
@@ -129,7 +129,7 @@ async function start(
   }
   let hasStarted = false
   exec.state = 'running'
-  // One mark at most waits behind a command that does not read. It stands for the newest size.
+  // At most one resize marker is queued while the command is not reading. It is replaced by the latest size when it is read.
   let isResizing = false
   exec.resized = () => {
     if (!hasTerminal || isResizing || items.writableEnded) return
@@ -179,7 +179,7 @@ function rejectionOf(error: unknown, { container }: ExecInstance): unknown {
   return isGone ? new DockerError(409, `Container ${container} is not running`) : error
 }
 
-/** The command waits for a client that does not read. */
+/** Resolves once the data is flushed, so that a slow client applies backpressure to the command. */
 function written(output: Writable, data: Uint8Array, signal: AbortSignal): Promise<void> {
   return abortable(new Promise((resolve) => output.write(data, () => resolve())), signal, 'exec')
 }

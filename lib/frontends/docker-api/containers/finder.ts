@@ -1,4 +1,4 @@
-/** Reads the cluster's tasks as containers. */
+/** Looks up containers for the Docker API, which presents each task in the cluster as a container. */
 import { isSkeinError } from '../../../base/errors.js'
 import { DockerError } from '../errors.js'
 import type { ApiRequest, DockerApiDeps } from '../route.js'
@@ -9,7 +9,10 @@ import { type ApiContainer, containerOf } from './identity.js'
 
 export class ContainerFinder {
   readonly #deps: DockerApiDeps
-  /** The task ids of the last list, by container id. Tools inspect each container of a list, which must not cost a list each. */
+  /**
+   * Task ids from the last listing, by full and short container id. Tools inspect every listed container, and this avoids listing
+   * all tasks again for each one.
+   */
   #listed = new Map<string, string>()
 
   constructor(deps: DockerApiDeps) {

@@ -1,4 +1,7 @@
-/** How a task appears as a container: its id, name, labels and state. A process appears like any other task. Pure. */
+/**
+ * How the Docker API presents a task as a container: its id, name, labels and state. Tasks that run as plain processes appear as
+ * containers too. Pure.
+ */
 
 import type { TaskTemplate } from '../../../model/spec/service.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'

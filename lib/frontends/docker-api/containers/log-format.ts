@@ -1,4 +1,4 @@
-/** The parameters of a request for logs, and the bytes of a line. Pure. */
+/** Parses the query of a Docker API logs request, and encodes log lines in Docker's format. Pure. */
 import type { LogLine } from '../../../protocol/contract/insight/logs.js'
 import { badRequest } from '../errors.js'
 import type { QueryParams } from '../query.js'

@@ -1,4 +1,7 @@
-/** The logs of containers, tasks and services. A line is fetched only when the client has taken the last. */
+/**
+ * The Docker API routes for the logs of containers, tasks and services. The next line is fetched only once the client has read
+ * the previous one.
+ */
 import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { isTerminal } from '../../../model/tasks/task.js'
@@ -13,9 +16,9 @@ import { contentTypeOf, framed } from './frames.js'
 import { containerOf } from './identity.js'
 import { type DockerLogQuery, lineBytes, logQueryOf } from './log-format.js'
 
-/** A followed task that has been silent for this long is checked for its end. */
+/** When a followed task has logged nothing for this long, check whether it has exited. */
 const silenceMs = 1_000
-/** A followed service replaces its tasks without end. Beyond this number they are looked up again. */
+/** Bounds the cache of task details, since a followed service keeps getting new tasks. At this size the cache is cleared. */
 const knownTasksMax = 100_000
 
 interface Source {
@@ -78,7 +81,10 @@ export function logRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonl
   ]
 }
 
-/** skein asks every node for lines, and names each node that does not respond. Only the task's own node has its lines. */
+/**
+ * Whether a line is relevant to the task. skein asks every node for logs, and adds an `unanswered` notice for each node that does
+ * not respond. Only the notice about the task's own node matters.
+ */
 export function isAbout({ nodeName }: Pick<Task, 'nodeName'>, { notice, node }: Pick<LogLine, 'notice' | 'node'>): boolean {
   return notice !== 'unanswered' || node === nodeName
 }
@@ -92,7 +98,7 @@ function logResponse({ signal, minor }: ApiRequest, { logQuery, lines, isRaw, de
   async function* chunks(): AsyncGenerator<Uint8Array> {
     try {
       for await (const line of lines) {
-        // Docker says nothing of the lines that it has rotated away.
+        // Drop notices about deleted lines, because Docker does not report log rotation.
         const isLeftOut = line.notice === 'deleted' || (logQuery.until !== undefined && line.at > logQuery.until)
         const details = isLeftOut ? undefined : await detailsOf(line)
         if (details !== undefined) yield lineBytes(line, logQuery, details, isRaw)
@@ -104,7 +110,10 @@ function logResponse({ signal, minor }: ApiRequest, { logQuery, lines, isRaw, de
   return stream(contentTypeOf(isRaw, minor), chunks())
 }
 
-/** Docker ends a followed log with its container, and skein never does. */
+/**
+ * Streams a task's log. Docker ends a followed log when the container exits, but skein's stream stays open, so this polls the
+ * task's state.
+ */
 async function* linesOfTask(
   { cluster, clock }: DockerApiDeps,
   task: Task,
@@ -125,7 +134,7 @@ async function* linesOfTask(
       await pause(clock, silenceMs, over.signal)
       if (isPast() && (isSilent() || (until && last && last.at > until))) stop()
       if (over.signal.aborted || !isSilent()) continue
-      // The stream itself reports a failure that lasts.
+      // Errors are ignored here, because the log stream reports a persistent failure itself.
       const now = await cluster.tasks
         .get(task.id, { signal })
         .catch(unlessGone)

@@ -1,4 +1,7 @@
-/** Docker's JSON for a container. It holds what the cluster knows, so what only an image or an engine says is empty. Pure. */
+/**
+ * Builds the JSON of `docker ps` and `docker inspect` for a task. It uses only the cluster's records, so fields that only the
+ * image or the node's engine could supply are empty. Pure.
+ */
 
 import type { Mount } from '../../../model/data/mount.js'
 import { isFailing, isUnready } from '../../../model/spec/health.js'
@@ -109,7 +112,7 @@ export function healthOf(container: ApiContainer): 'starting' | 'healthy' | 'unh
   return isFailing(task) && !isUnready(task) ? 'unhealthy' : 'healthy'
 }
 
-/** By name. */
+/** The names of the container's networks. */
 export function networksOf({ template: { container, networks = [] } }: ApiContainer): readonly string[] {
   if (container?.networkMode !== undefined) return [container.networkMode]
   return networks.length === 0 ? ['default'] : networks

@@ -1,11 +1,14 @@
-/** The state of a task's container. Pure. */
+/** Maps a task's state to a Docker container state. Pure. */
 
 import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 
 export type ContainerState = 'created' | 'running' | 'exited' | 'dead'
 
-/** Undefined for a task that has no container yet, or never had one. `dead`: nobody knows, because the task's node is away. */
+/**
+ * Undefined for a task that has no container yet, or never had one. `dead` means that the real state is unknown, because the
+ * task's node is down.
+ */
 export function stateOf(task: Task): ContainerState | undefined {
   const { observed, away } = task
   if (observed === 'ready') return 'created'

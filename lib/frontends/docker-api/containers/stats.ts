@@ -13,7 +13,10 @@ const measurementsMax = 32
 /** `docker stats` blanks a row after two seconds without a response, and one measurement can take that long. */
 const everyMs = 1_000
 
-/** Docker's clients divide the differences of counters. skein measures a rate, so the counters begin with the request. */
+/**
+ * Docker clients compute CPU usage from the differences between cumulative counters. skein measures a rate, so it synthesises
+ * counters that start at zero with each request.
+ */
 interface Sample {
   readonly atMs: number
   readonly usedNanos: number
@@ -46,7 +49,7 @@ export function statsRoute({ cluster, clock, reads }: DockerApiDeps, finder: Con
     async function keepMeasuring(): Promise<void> {
       while (latest !== undefined && !signal.aborted) {
         const due = pause(clock, everyMs, signal)
-        // The last metrics stay through an election.
+        // Keep the previous metrics after an error, such as during a leader election.
         latest = await measure().catch((error: unknown) => (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY') ? undefined : latest))
         await due
       }

@@ -1,4 +1,7 @@
-/** Carries a request to its route, and the route's response to the client. */
+/**
+ * The HTTP layer of the Docker API server. It dispatches each request to its route, and sends a buffered response, a stream, or
+ * raw bytes over an upgraded (hijacked) connection.
+ */
 import { once } from 'node:events'
 import { type IncomingMessage, type Server, ServerResponse } from 'node:http'
 import { type Duplex, Readable } from 'node:stream'
@@ -12,7 +15,7 @@ import type { ApiResponse, ApiRoute, DockerApiDeps } from '../route.js'
 import { BodyReader } from './body.js'
 import { routerOf } from './router.js'
 
-/** A client that takes nothing of a response for this long loses its connection. Streams hold no backlog, so they may wait. */
+/** A client that reads none of a response for this long is disconnected. Streams are exempt, because they buffer no backlog. */
 const stalledMs = 60_000
 
 const ownHeaders = new Map([

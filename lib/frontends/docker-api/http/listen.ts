@@ -1,4 +1,4 @@
-/** Opens the server's Unix socket or its TLS port. */
+/** Opens the Docker API server's Unix socket, or its TCP port with mutual TLS. */
 import { once } from 'node:events'
 import { chmod, link, lstat, mkdtemp, rm, utimes } from 'node:fs/promises'
 import { createServer, type Server } from 'node:http'
@@ -9,7 +9,7 @@ import { formatHostPort, parseHostPort } from '../../../base/host-port.js'
 import { ownSocketMtime } from '../../../base/own-socket.js'
 import { rejectOnWindows } from '../../../base/windows.js'
 
-/** Each is PEM. */
+/** The server's TLS certificates and key, all in PEM format. */
 export interface DockerApiTls {
   /** The server's certificate chain. */
   readonly cert: string | Uint8Array
@@ -97,7 +97,10 @@ async function createTlsServer(tls: DockerApiTls): Promise<Server> {
   }
 }
 
-/** Returns a function that closes the server with its connections. Node's own forgets those that were upgraded. */
+/**
+ * Sets up the server, and returns a function that closes it with all its connections. They are tracked here because Node's own
+ * tracking omits upgraded connections.
+ */
 function prepare(server: Server, serve: Serve): () => Promise<void> {
   const open = new Set<Socket>()
   server.maxConnections = connectionsMax

@@ -1,4 +1,8 @@
-/** The fields of Docker's `ContainerSpec` that need more than a new name. Pure. */
+/**
+ * Translates the fields of Docker's `ContainerSpec` that need more than renaming. In each `Lens`, `show` reads Docker's value
+ * from a skein spec, and `apply` writes a client's value into one. In `converted`, `read` goes from Docker to skein, and `write`
+ * goes back. Pure.
+ */
 import { constants } from 'node:os'
 import { canonicalImage, readImage } from '../../../model/data/image.js'
 import type { FileAccess } from '../../../model/data/payload.js'
@@ -91,7 +95,7 @@ const healthTimes = {
 } as const
 const timeKeys = Object.keys(healthTimes) as readonly (keyof typeof healthTimes)[]
 
-/** A probe by HTTP or TCP shows only its times, and stays until a `Test` takes its place. */
+/** Docker has no HTTP or TCP checks. Such a check shows only its timing settings, and is kept until a client sends a `Test`. */
 export const healthcheck: Lens<Of<'Healthcheck'>> = {
   show({ task: { health = {} } }) {
     const times = timeKeys.map((key) => [key, toNanos(health[healthTimes[key]] ?? 0) || undefined] as const)

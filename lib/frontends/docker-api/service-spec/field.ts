@@ -1,13 +1,19 @@
-/** One row of the table that translates between Docker's spec and skein's, and the parts from which rows are built. Pure. */
+/**
+ * The building blocks of the table that translates service specs between Docker and skein. Each row pairs the path of a Docker
+ * field with a `Lens`, which converts that field in both directions. Pure.
+ */
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { dayMs } from '../../../model/spec/spec-values.js'
 import { invalidSpecError } from '../../../model/validate.js'
 import type { DockerSpec } from './shape.js'
 
-/** What a row does with a value that skein cannot honour. Both name the row's field. */
+/** How a row reports a value that skein cannot honour. Both methods add the field's path to the message. */
 export interface FieldReporter {
   warn(message: string): void
-  /** For a value that guards something. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+  /**
+   * For a value that is invalid, or unsafe to ignore.
+   * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
+   */
   reject(message: string): never
 }
 
@@ -73,7 +79,10 @@ export function asSet<Value>(lens: Lens<Value>): Lens<Value> {
   return { ...lens, isSet: true }
 }
 
-/** A field that skein has no setting for. Only the note keeps it. */
+/**
+ * A field that skein has no setting for. The callback may warn or reject. The value survives only in the service's `note`, which
+ * stores the spec as the client sent it.
+ */
 export function unsupportedField<Value>(object: (sent: Value, reporter: FieldReporter) => void): Lens<Value> {
   return {
     show: () => undefined,

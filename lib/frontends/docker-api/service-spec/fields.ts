@@ -1,6 +1,7 @@
 /**
- * Every field of Docker's `ServiceSpec` is one row here, which serves both directions. `field` explains the rows.
- * Rows are applied in this order: the image and the mode decide what later rows may set.
+ * The table that translates service specs between Docker and skein, in both directions. Each row pairs a field of Docker's
+ * `ServiceSpec` with its converter: `same` copies the value to a path in skein's spec, `converted` transforms it, and `asSet`
+ * ignores list order. Rows are applied in order, because the image and the mode decide what later rows may set.
  */
 import * as container from './container-fields.js'
 import { asSet, converted, type DockerField, type FieldCodec, field, same, toMs, toNanos, unsupportedField } from './field.js'

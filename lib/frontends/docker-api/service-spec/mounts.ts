@@ -1,11 +1,17 @@
-/** Translates mounts. Pure. */
+/**
+ * Translates a service's mounts between Docker's spec and skein's. `show` produces Docker's form, and `apply` writes a client's
+ * mounts into a skein spec. Pure.
+ */
 import { posix } from 'node:path'
 import { type Mount, tmpfsOptionForm } from '../../../model/data/mount.js'
 import { dropUndefined, type FieldReporter, type Lens, unlessEmpty, withValue } from './field.js'
 import { hasSameTarget } from './preserve-mounts.js'
 import type { DockerMount } from './shape.js'
 
-/** Files that skein sends are not shown, and stay. `preserve-mounts` decides whether another mount may take their target. */
+/**
+ * Mounts of uploaded files (type `files`) are hidden from Docker clients, and survive updates. `preserve-mounts` decides whether
+ * another mount may take their target.
+ */
 export const mounts: Lens<readonly DockerMount[]> = {
   isSet: true,
   show: ({ task }) => unlessEmpty(task.mounts?.flatMap((mount) => showMount(mount) ?? [])),
@@ -17,7 +23,10 @@ export const mounts: Lens<readonly DockerMount[]> = {
   },
 }
 
-/** These settings describe the data, so they follow its source. Without `createSource`, a directory would lose its binding. */
+/**
+ * Carries skein-only settings over from the old mount with the same source, because they describe the data. Without
+ * `createSource`, a directory would lose its binding, the record of which node has its data.
+ */
 function withOwnSettings(mount: Mount, old: readonly Mount[]): Mount {
   if (mount.type === 'tmpfs') return mount
   const was = old.find(

@@ -1,4 +1,7 @@
-/** Translates ports and networks. Networks go by name here; see `references` for their ids. Pure. */
+/**
+ * Translates a service's ports and networks between Docker's spec and skein's. `show` produces Docker's form, and `apply` writes
+ * a client's value into a skein spec. Networks are identified by name here; `references` converts their ids. Pure.
+ */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { isWildcard, type Port } from '../../../model/traffic/port.js'
@@ -6,7 +9,10 @@ import { parsePorts } from '../../../model/traffic/short-ports.js'
 import { dropUndefined, type Lens, unlessEmpty, withValue } from './field.js'
 import type { DockerPort, DockerTemplate } from './shape.js'
 
-/** Docker's ports have no address, and its clients print each ingress port as `*:PORT`. That is untrue of a port on one address. */
+/**
+ * Docker's ports have no address, and its clients print every ingress port as `*:PORT`. That would be wrong for a port bound to
+ * one address, so it is shown in host mode.
+ */
 export function showPublishedPort(port: Port): DockerPort {
   return showPort(isWildcard(port.address) ? port : { ...port, mode: 'host' })
 }

@@ -1,4 +1,7 @@
-/** The note in which a service keeps the spec that a Docker client has sent. Pure. */
+/**
+ * Stores the spec that a Docker client sent in the service's free-form `note` field, so that the API can return it as it was
+ * sent, including settings that skein has no field for. Pure.
+ */
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { withoutLogins } from '../rights.js'
 import { withValue } from './field.js'
@@ -13,8 +16,8 @@ export interface SpecNote {
 const envPath = 'TaskTemplate.ContainerSpec.Env'
 
 /**
- * Viewers can read a note. So the note holds no labels, no logins and no values of variables, which the spec has anyway.
- * Without the mode, a scale leaves the note alone.
+ * The viewer role can read notes, so labels, credentials and the values of variables are left out; the spec has them anyway. The
+ * mode is left out so that scaling does not change the note.
  */
 export function noteText({ sent, echoes }: SpecNote): string {
   const names = sent.TaskTemplate?.ContainerSpec?.Env?.map((entry) => entry.replace(/=.*/s, '='))

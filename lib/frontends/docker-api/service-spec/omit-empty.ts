@@ -1,4 +1,7 @@
-/** Readers that also leave out what Go leaves out when it writes a struct again, and fill in what Swarm always returns. Pure. */
+/**
+ * JSON decoders that normalise a service spec as Swarm does. They drop the zero values that Go's `omitempty` drops, and `orElse`
+ * fills in the defaults that Swarm always returns. Pure.
+ */
 import * as decode from '../decode.js'
 import { rpcError } from '../errors.js'
 

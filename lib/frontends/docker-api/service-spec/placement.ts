@@ -1,4 +1,7 @@
-/** The parts of a placement whose translation depends on the cluster's nodes. Pure. */
+/**
+ * Translates the placement settings of a Docker service spec that depend on the cluster's nodes: host name constraints and image
+ * platforms. Pure.
+ */
 
 import type { Node as NodeRecord } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'

@@ -1,4 +1,7 @@
-/** Translates the mode, and the policies for placement, restarts and rollouts. Pure. */
+/**
+ * Translates a service's mode and its placement, restart and update policies between Docker's spec and skein's. `show` and
+ * `write` produce Docker's form; `apply` and `read` convert a client's value to skein's. Pure.
+ */
 import { readConstraints, readSpread } from '../../../model/spec/constraints.js'
 import { constraintMeaning } from '../../../model/spec/new-spec.js'
 import { jobRestart, resolveMode } from '../../../model/spec/resolve-mode.js'
@@ -83,7 +86,10 @@ export const defaultPace = {
   Order: 'stop-first',
 } as const satisfies DockerUpdateConfig
 
-/** Every setting is written out, because skein's defaults differ from Swarm's. Canaries and deadlines stay. */
+/**
+ * Every setting is stored explicitly, because skein's defaults differ from Swarm's. Existing canary and deadline settings are
+ * kept.
+ */
 export function updateConfig(key: 'update' | 'rollback'): Lens<DockerUpdateConfig> {
   return {
     show(spec) {

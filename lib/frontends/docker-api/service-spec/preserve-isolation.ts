@@ -1,4 +1,7 @@
-/** `docker stack deploy` drops the keys `network_mode` and `security_opt`. A stack's service keeps what skein has made of them. Pure. */
+/**
+ * `docker stack deploy` does not send the Compose keys `network_mode` and `security_opt`. When it updates a stack's service, the
+ * existing settings are kept with a warning, so that isolation is not lost by accident. Pure.
+ */
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { valueAt, withValue } from './field.js'

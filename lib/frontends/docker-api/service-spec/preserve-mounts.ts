@@ -1,6 +1,9 @@
 /**
- * skein turns a relative path of a stack file into sent files, a bound directory or a volume. Docker's client sends the same line as
- * a plain bind of an absolute path. This file recognises such lines, so that the tasks keep their data. Pure.
+ * Keeps a service's data mounted when a Docker client updates it. `skein stack deploy` turns a relative path in a Compose file
+ * into uploaded files, a node's directory or a volume. Docker's client sends the same line as a plain bind mount of an absolute
+ * path, which would hide that data. Such mounts are recognised, and either kept as they were or rejected.
+ *
+ * `isEcho` means that the client is sending back a spec that it read from the server, not one built from a Compose file. Pure.
  */
 import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -42,13 +45,14 @@ export function withMountsPreserved(
     : withValue(spec, 'task.mounts', next)
 }
 
-/** True if skein may have made `own` of the line that Docker's client sends as `sent`. */
+/** True if skein's mount `own` and the Docker client's mount `sent` may come from the same line of a Compose file. */
 export function standsFor(own: Mount, sent: Mount): boolean {
   if (sent.type !== 'bind' || (own.type === 'files' && own.copy === undefined && !sent.readOnly)) return false
   const tail = tailOf(own)
   return tail === '' ? hasSameTarget(own, sent) : tail !== undefined && posix.resolve('/', sent.source).endsWith(`/${tail}`)
 }
 
+/** Whether the mount is a copy of uploaded files that tasks can write to. */
 export function isCopy(mount: Mount): boolean {
   return mount.type === 'files' && mount.copy !== undefined
 }

@@ -1,4 +1,8 @@
-/** Compares what a service promises before and after a write by one of Docker's clients. Pure. */
+/**
+ * Warns about, or rejects, a Docker client's write that would have surprising effects on skein-only settings. A spec's "promises"
+ * are the data behind each mount and the access rules (`guards`) on each route. Traefik labels are checked too, because only
+ * `skein stack deploy` turns them into routes. Pure.
+ */
 import { parseRule } from '../../../features/stacks/compose/traefik/traefik-labels.js'
 import { describeMountSource } from '../../../model/data/storage-locations.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -7,10 +11,10 @@ import { routeKey } from '../../../model/traffic/http-route.js'
 import { invalidSpecError } from '../../../model/validate.js'
 import { isCopy, standsFor } from './preserve-mounts.js'
 
-/** The loader makes no routes of a rule with more matches. */
+/** The stack file loader creates no routes from a Traefik rule with more matches than this. */
 const matchesMax = 1_000
 
-/** What a client that sends a whole spec changes, or fails to change, without seeing it. */
+/** Warns a client that sends a whole spec about mounts whose data changes, and about routes, which it cannot change. */
 export function promiseWarnings(was: ServiceSpec, now: ServiceSpec): readonly string[] {
   if (was.task.mounts === undefined && now.routes === undefined) return []
   const [before, after] = [promisesOf(was), promisesOf(now)]
@@ -27,7 +31,10 @@ export function promiseWarnings(was: ServiceSpec, now: ServiceSpec): readonly st
   return [...ofMounts, `${now.name} keeps its routes as they are: ${routes}; ${hint}`]
 }
 
-/** Names the folders of which other services of the stack write a copy that this service does not see. */
+/**
+ * Warns if this service bind-mounts a folder while other services of the stack write to an uploaded copy of it, so that they do
+ * not share the data.
+ */
 export function splitFolderWarnings({ name, task }: ServiceSpec, stack: readonly ServiceSpec[]): readonly string[] {
   const copies = stack.flatMap((other) => (other.name === name ? [] : (other.task.mounts ?? []).filter(isCopy)))
   return (task.mounts ?? []).flatMap((mount) => {
@@ -38,7 +45,8 @@ export function splitFolderWarnings({ name, task }: ServiceSpec, stack: readonly
 }
 
 /**
- * Only the loader of stack files makes routes of Traefik's labels. A changed label would be stored, and have no effect.
+ * Rejects a change to Traefik labels from which routes were created. Only the stack file loader reads those labels, so the change
+ * would be stored but have no effect.
  * @param stack The stack's services. A router may use the middlewares of any of them.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
@@ -54,7 +62,7 @@ export function rejectStaleRoutes(was: ServiceSpec, now: ServiceSpec, stack: rea
   }
 }
 
-/** In a stack whose labels skein has read, a user expects a route of each new rule too. */
+/** Warns that a new Traefik rule creates no route. A user would expect one if the stack's other routes came from labels. */
 export function unroutedWarnings(
   was: ServiceSpec | undefined,
   now: ServiceSpec,

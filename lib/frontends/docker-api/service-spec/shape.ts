@@ -1,4 +1,7 @@
-/** Docker's `ServiceSpec`, in the form in which Swarm stores and returns it. Durations are nanoseconds. Pure. */
+/**
+ * Decodes and normalises Docker's `ServiceSpec` to the form in which Swarm stores and returns it. `text`, `integer` and `flag`
+ * drop zero values, `anyInteger` and `anyFlag` keep them, and `orElse` supplies a default. Durations are nanoseconds. Pure.
+ */
 import {
   anyFlag,
   anyInteger,

@@ -1,4 +1,7 @@
-/** Translates a service's spec between Docker and skein, by the rows of `fields`. Pure. */
+/**
+ * Translates a service spec between Docker and skein, with one converter per field from `dockerFields`. The spec that a client
+ * sent is stored in the service's `note`, so that it can be returned in the same notation. Pure.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError } from '../../../base/errors.js'
 import { isOnNodeDisk } from '../../../model/data/volume.js'
@@ -41,12 +44,12 @@ export interface SpecTranslation {
 }
 
 /**
- * The spec for a new service, or for an update of `stored`. An update touches only the fields that change their meaning.
- * @param isEcho The client sends back what it has read. Swarm raises the version even if nothing changes, and such clients wait
- * for that. A client that sends its own spec again, as `docker stack deploy` does, changes nothing.
- * @param mustWrite Even such a client's unchanged spec counts as a write.
+ * Builds the spec for a new service, or for an update of `stored`. An update touches only the fields whose meaning changes.
+ * @param isEcho The client is sending back a spec that it read. Swarm raises the version even if nothing changes, and such
+ * clients wait for that. A client that resends its own spec, as `docker stack deploy` does, changes nothing.
+ * @param mustWrite Raises the version for an unchanged spec even without `isEcho`.
  * @param isRouted The service joins a routed network.
- * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC for a field that guards something which skein cannot guard
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC for a setting that skein can neither enforce nor safely ignore
  */
 export function toSkein(
   sent: DockerSpec,

@@ -1,10 +1,11 @@
 /**
- * A waiting `docker` command asks in turns for its service and for the up-to-date tasks. A rollback may need no new task, and so
- * happen between the two questions. The command would then take the old tasks for the new ones, and report success.
+ * Prevents the docker CLI from reporting success for an update that was rolled back. While it waits, it alternately inspects the
+ * service and lists its up-to-date tasks. A rollback that needs no new task can happen between the two requests, and the CLI
+ * would then mistake the old tasks for the new ones.
  */
 import type { Service } from '../../../protocol/contract/service-state.js'
 
-/** Bounds the ids of services whose commands gave up. */
+/** Bounds the set, because an id stays in it if its client stops polling. */
 const awaitedMax = 5_000
 
 export class AwaitedUpdates {

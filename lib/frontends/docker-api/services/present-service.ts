@@ -1,4 +1,4 @@
-/** A service as Docker's clients see it. Pure. */
+/** Converts a skein service to the JSON of `docker service inspect`. Pure. */
 
 import { resolveMode } from '../../../model/spec/resolve-mode.js'
 import type { Network } from '../../../protocol/contract/networks.js'

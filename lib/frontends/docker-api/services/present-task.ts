@@ -1,4 +1,4 @@
-/** A task as Docker's clients see it. Pure. */
+/** Converts a skein task to the JSON of Docker's `/tasks` routes. Pure. */
 
 import { modeName } from '../../../model/spec/mode.js'
 import { isTerminal, type TaskState } from '../../../model/tasks/task.js'
@@ -28,7 +28,7 @@ export function dockerTaskName(task: Task, translated: TranslatedService | undef
  */
 export function presentTask(task: Task, translated: TranslatedService | undefined, address?: string) {
   const { service } = translated ?? {}
-  // Docker's clients take a running task for a success.
+  // Docker clients treat `running` as success, so a task is shown as `starting` while its service reports a port check.
   const state = task.observed === 'running' && task.current && service?.portCheck ? 'starting' : task.observed
   const hostPorts = task.observed === 'running' ? (service?.ports ?? []).filter(({ mode }) => mode === 'host') : []
   return {

@@ -1,7 +1,10 @@
-/** Keeps what a client sent for a secret, a config or a network and skein has no field for. Pure. */
+/**
+ * Stores the settings of a Docker secret, config or network that skein has no field for. They go into the object's free-form
+ * `note` as JSON, so that the API can return them. Pure.
+ */
 import type { Reader } from '../decode.js'
 
-/** No note if nothing is to be kept, so that plain objects also work below level 5. */
+/** Adds no note if there is nothing to keep, so that plain objects also work in clusters below feature level 5. */
 export function noteFor(sent: object): { readonly note?: string } {
   const note = JSON.stringify(sent)
   return note === '{}' ? {} : { note }

@@ -1,4 +1,7 @@
-/** Reads services and translates their specs. Waiting commands poll, so a spec is translated once for each version. */
+/**
+ * Reads services for the Docker API, and translates their specs to Docker's form. The docker CLI polls while it waits, so
+ * translations are cached for each service version.
+ */
 import { isSkeinError } from '../../../base/errors.js'
 import { defaultNetwork } from '../../../model/traffic/network.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -8,7 +11,7 @@ import { toDocker } from '../service-spec/translate.js'
 import { AwaitedUpdates } from './awaited-updates.js'
 import type { TranslatedService } from './present-service.js'
 
-/** Bounds the translations of removed services, for a server that nobody asks for the whole list. */
+/** Bounds the cache. Removed services are otherwise evicted only when a client lists all services. */
 const retainedMax = 5_000
 
 type Translated = Omit<TranslatedService, 'service'>

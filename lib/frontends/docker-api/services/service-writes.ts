@@ -1,4 +1,7 @@
-/** Creates, updates and rolls back services for Docker's clients. Each write resolves with its warnings. */
+/**
+ * Creates, updates and rolls back services for Docker clients. Each write resolves with its warnings. An "echo" is a spec that
+ * the client read from the server and sent back, as `docker service update` does. `docker stack deploy` builds its own instead.
+ */
 
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
@@ -63,7 +66,8 @@ export async function updateService(deps: DockerApiDeps, request: ApiRequest): P
   const { spec, warnings } = await prepare(deps, request, sent, translation, was.spec)
   const ofPromises = isEcho ? [] : promiseWarnings(was.spec, spec)
   const isForced = sent.TaskTemplate?.ForceUpdate !== (noteOf(was.spec).sent.TaskTemplate?.ForceUpdate ?? 0)
-  // An echo does not ask for another of skein's own builds, which may be the one that was rolled back.
+  // For an image in skein's built-in registry, an echo keeps the pinned build. The tag may point at another build, such as one
+  // that was rolled back.
   const changesTask = !(isDeepStrictEqual(spec.task, was.spec.task) || (isEcho && spec.task.localImage?.stored))
   const readsTag = isForced || changesTask || (!isEcho && needsNewTasks(was))
   // Swarm takes any new image, and lets the update fail by its `FailureAction`.
@@ -113,7 +117,10 @@ export async function rollBackService(deps: DockerApiDeps, request: ApiRequest):
   ]
 }
 
-/** A whole spec with a stack's label comes from `docker stack deploy`, which overtakes the deploys of that stack. */
+/**
+ * A whole spec with a stack label comes from `docker stack deploy`. The call is marked as a deploy of that stack, so that it
+ * supersedes any deploy in progress.
+ */
 function asDeploy({ call }: ApiRequest, { labels }: ServiceSpec) {
   const stack = labels?.[stackLabel]
   return withFence(call, stack === undefined ? undefined : { stack, kind: 'socket' })

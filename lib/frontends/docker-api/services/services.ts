@@ -1,4 +1,7 @@
-/** `/services`, except their logs. */
+/**
+ * The Docker API's `/services` routes: list, create, inspect, update and remove. Service logs are served with the container
+ * routes.
+ */
 import { modeName } from '../../../model/spec/mode.js'
 import { badRequest } from '../errors.js'
 import { type ApiRoute, type DockerApiDeps, empty, json, route } from '../route.js'

@@ -1,6 +1,7 @@
 /**
- * The addresses that the API reports for tasks, and for services as their virtual IPs. The node of this host hands them out and
- * keeps them, so they outlast the server.
+ * Caches the IP addresses that the Docker API reports for tasks, and for services as virtual IPs, so that tools such as Traefik
+ * and Prometheus can reach them. The node on this host allocates and keeps the addresses, so they survive a restart of the API
+ * server.
  */
 
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'

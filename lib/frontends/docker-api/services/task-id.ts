@@ -17,7 +17,10 @@ export function dockerTaskId(task: Pick<Task, 'service' | 'slot' | 'generation'>
   return digits(digest, digestChars) + digits(task.slot, numberChars) + digits(task.generation, numberChars) + task.service
 }
 
-/** Only a task's node knows the engine's id of its container, and a process has none. */
+/**
+ * Derives a container id from the task id. The real id is known only to the task's node, and a task that runs as a process has
+ * none.
+ */
 export function containerIdOf({ id }: Pick<Task, 'id'>): string {
   return createHash('sha256').update(id).digest('hex')
 }

@@ -1,4 +1,4 @@
-/** `/tasks`. */
+/** The Docker API's `/tasks` routes: list and inspect. */
 import { isSkeinError } from '../../../base/errors.js'
 import { modeName } from '../../../model/spec/mode.js'
 import { isTerminal, parseTaskId, taskStates } from '../../../model/tasks/task.js'

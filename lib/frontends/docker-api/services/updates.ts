@@ -1,4 +1,7 @@
-/** Docker updates a node, a secret or a config by sending all its labels with the version that it has seen. */
+/**
+ * Helpers for updating nodes, secrets and configs through the Docker API. A client sends the full set of labels, with the object
+ * version that it last read.
+ */
 
 type Labels = Readonly<Record<string, string>>
 
@@ -8,8 +11,8 @@ export function labelChange(was: Labels, wanted: Labels): Record<string, string 
 }
 
 /**
- * skein's calls for these objects take no version, so the server compares it first. Updates of one object take turns, so that of
- * two with the same version only the first succeeds.
+ * Runs the updates of each object one at a time. skein's calls for these objects take no version, so the server compares it
+ * first. The queue ensures that of two updates with the same version, only the first succeeds.
  */
 export class UpdateQueue {
   readonly #last = new Map<string, Promise<unknown>>()

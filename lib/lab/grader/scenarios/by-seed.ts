@@ -1,3 +1,7 @@
+/**
+ * Chooses the scenario that the Raft grader plays for a given stage and seed. Scenarios repeat, and vary with `round`, which
+ * counts the repetitions.
+ */
 import type { Scenario } from '../director.js'
 import { type GraderStage, stages } from '../report.js'
 import { electionScenarios } from './election.js'

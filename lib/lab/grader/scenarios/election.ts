@@ -1,3 +1,12 @@
+/**
+ * The election scenarios with which the grader tests a student's Raft. They only cause events; the simulation's checkers detect
+ * violations.
+ *
+ * `d` is a `ScenarioDirector`, and `d.cast` has two rivals and enough voters for a majority. `campaign` starts an election and
+ * returns its undelivered requests, and `install` elects a leader that all follow. `deliver` delivers a request, and `exchange`
+ * also its reply. `wake` and `sound` run a server's clock until it sends a request. `pester` checks that a repeated message does
+ * not delay an election, and `disturb` that an old one does not depose a leader.
+ */
 import { addressedTo, type Scenario } from '../director.js'
 import { loyalTimeouts, momentMs } from '../reactions.js'
 import { campaignPast, keepDelivering, learnFromReply, momentsPerTimeout } from './reactions.js'

@@ -1,3 +1,8 @@
+/**
+ * Reuses the Raft grader's earlier scenarios in its persistence and snapshot stages, by adding random restarts and snapshots. `d`
+ * is the `ScenarioDirector` that drives the simulated servers. `d.some` picks a random count, and `d.examine` restarts a server
+ * to check what it persisted.
+ */
 import type { Scenario, ScenarioDirector } from '../director.js'
 
 /** More restarts would leave nothing of the scenario. */

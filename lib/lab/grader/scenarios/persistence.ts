@@ -1,3 +1,12 @@
+/**
+ * The crash scenarios with which the grader tests that a student's Raft persists its term, vote and log. They only cause events;
+ * the simulation's checkers detect violations.
+ *
+ * `d` is a `ScenarioDirector`, and `d.cast` has two rivals and enough voters for a majority. `exchange(request, 'reply')`
+ * delivers a request and its reply, and crashes the receiver right after it replies. `campaign` starts an election and returns
+ * its undelivered requests, and `install` elects a leader that all follow. `wake` and `sound` run a server's clock until it sends
+ * a request.
+ */
 import { addressedTo, type Scenario, type ScenarioDirector } from '../director.js'
 import { rejectNewerCandidate } from './reactions.js'
 

@@ -1,3 +1,8 @@
+/**
+ * The Raft grader's fuzzing scenario: a weighted random sequence of elections, message deliveries, commands, crashes and
+ * snapshots. Each row of `moves` gives the first stage that uses the move, and its weight. `d` is the `ScenarioDirector` that
+ * drives the simulated servers.
+ */
 import { pick, randomBelow } from '../../../base/random.js'
 import type { CrashPoint, GraderMessage } from '../actions.js'
 import type { Scenario, ScenarioDirector } from '../director.js'

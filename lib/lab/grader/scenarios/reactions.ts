@@ -1,9 +1,12 @@
-/** Moves that show how a server reacts to a message. The scenarios of each RPC share them. */
+/**
+ * Steps shared by the Raft grader's scenarios, which test whether a server adopts newer terms and resets its election timer. `d`
+ * is the `ScenarioDirector` that drives the simulated servers.
+ */
 import type { GraderMessage } from '../actions.js'
 import { addressedTo, type ScenarioDirector } from '../director.js'
 import { loyalTimeouts, momentMs } from '../reactions.js'
 
-/** This many moments outlast any election timeout. */
+/** This many waits of `momentMs`, a sixteenth of the measured timeout, outlast any election timeout. */
 export const momentsPerTimeout = 22
 
 /** The request arrives again and again, and the receiver's election timer must not run out. */

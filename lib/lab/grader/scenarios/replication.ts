@@ -1,10 +1,22 @@
+/**
+ * The log replication scenarios with which the grader tests a student's Raft. They only cause events; the simulation's checkers
+ * detect violations.
+ *
+ * `d` is a `ScenarioDirector`, and `d.cast` has two rivals and enough voters for a majority. `install` elects a leader that all
+ * follow. `submit` gives it commands, and `commit` also replicates them to the given followers. `deliver` delivers a request, and
+ * `exchange` also its reply. `wake` and `sound` run a server's clock until it sends a request. `some` picks a random count, and
+ * `round` counts the repetitions of a scenario.
+ */
 import { pick } from '../../../base/random.js'
 import type { GraderMessage } from '../actions.js'
 import { addressedTo, type Scenario, type ScenarioDirector } from '../director.js'
 import { loyalTimeouts } from '../reactions.js'
 import { keepDelivering, rejectNewerCandidate } from './reactions.js'
 
-/** With a no-op, Figure 8 needs more old entries than one message carries. The largest backlog exceeds common limits. */
+/**
+ * The number of unreplicated entries for each round of the Figure 8 scenario. If new leaders append a no-op, it needs more old
+ * entries than one message carries. The largest number exceeds common batch limits.
+ */
 const backlogs = [1, 1, 5, 2, 20, 3, 130]
 
 export const replicationScenarios: readonly Scenario[] = [
@@ -164,7 +176,7 @@ export const replicationScenarios: readonly Scenario[] = [
     name: "a request ends before a follower's diverged entries",
     play(d) {
       const { a, b, voters } = d.cast
-      // The follower's log is mended request by request, and it must show its log, or apply entries, half way.
+      // The follower's log is repaired one request at a time. Half way through, it is made to reveal its log or apply entries.
       d.install(a)
       d.commit(a, d.allBut(a), d.some(0, 6))
       d.submit(a, d.some(3, 8))

@@ -1,3 +1,12 @@
+/**
+ * The snapshot scenarios with which the grader tests a student's Raft. They only cause events; the simulation's checkers detect
+ * violations.
+ *
+ * `d` is a `ScenarioDirector`, and `d.cast` has two rivals and enough voters for a majority. `install` elects a leader that all
+ * follow. `submit` gives it commands, and `commit` also replicates them to the given followers. `deliver` delivers a request, and
+ * `exchange` also its reply. `wake` and `sound` run a server's clock until it sends a request. `some` picks a random count, and
+ * `round` counts the repetitions of a scenario.
+ */
 import type { GraderMessage } from '../actions.js'
 import { addressedTo, type Scenario, type ScenarioDirector } from '../director.js'
 import { replyWaitMs } from '../reactions.js'

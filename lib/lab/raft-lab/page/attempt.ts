@@ -1,3 +1,7 @@
+/**
+ * The status that the Raft lab's page shows for a student's attempt at a challenge. `foul` means that the attempt broke the
+ * challenge's rules, or ran out of time.
+ */
 import type { Challenge } from '../challenges.js'
 import { type ChallengeResult, evaluateChallenge, findFoul } from '../check-link.js'
 import { formatLink, type LabLink, parseLink } from '../link.js'
@@ -10,7 +14,7 @@ export interface ChallengeAttempt {
 /** Checking replays the run, so the result is kept until the run changes. */
 let last: { readonly run: string; readonly result: ChallengeResult } | undefined
 
-/** How a challenge stands at the link's moment. The checker is the one behind `skein lab check`. */
+/** Evaluates the attempt at the link's current time, with the same checker as `skein lab check`. */
 export function attemptOf(link: LabLink, challenge: Challenge): ChallengeAttempt {
   const foul = findFoul(link, parseLink(challenge.link), challenge)
   if (foul !== undefined) return { state: 'foul', text: `${foul} Step back and fork, or start again.` }

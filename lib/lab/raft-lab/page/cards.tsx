@@ -1,3 +1,7 @@
+/**
+ * The cards that describe the current lesson or challenge on the Raft lab's page. `player` is the page's state. Its `telling` is
+ * the lesson's scripted run that is playing, or undefined if the user has changed the run.
+ */
 import { actionLabels } from '../action-labels.js'
 import { goalText } from '../check-link.js'
 import { scriptVerbs } from '../link.js'

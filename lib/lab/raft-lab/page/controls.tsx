@@ -1,3 +1,8 @@
+/**
+ * The buttons and switches of the Raft lab's page, for choosing a lesson, disabling Raft's rules, moving through time and
+ * injecting failures. They act on `player`, the page's state. Its `otherTelling` is the lesson's run with its rule switched the
+ * other way.
+ */
 import { actionLabels } from '../action-labels.js'
 import { formatLabSeconds, type ScriptVerb, stepMs } from '../link.js'
 import { reasonOf } from '../moments.js'

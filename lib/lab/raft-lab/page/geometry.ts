@@ -1,3 +1,5 @@
+/** 2D geometry for drawing the Raft lab's ring of servers as SVG, and for finding the connections that a drag crosses. */
+
 export interface Point {
   readonly x: number
   readonly y: number

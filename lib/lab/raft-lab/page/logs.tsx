@@ -1,3 +1,7 @@
+/**
+ * The table on the Raft lab's page that shows each server's log, with every entry's term and whether it is on disk, committed or
+ * in a snapshot.
+ */
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { LabLink } from '../link.js'
 import type { LabServer } from '../server.js'

@@ -1,3 +1,7 @@
+/**
+ * The browser entry point of the Raft lab, an interactive teaching page. It lays out the page, binds the keyboard shortcuts, and
+ * loads the run that the URL fragment describes.
+ */
 import '../../../features/web/theme.css'
 import './lab.css'
 import './ring.css'
@@ -56,7 +60,7 @@ function Lab({ player }: PlayerProps) {
 const courseBlock = document.getElementById('course')
 const course = courseBlock === null ? builtInCourse : (JSON.parse(courseBlock.textContent) as Course)
 
-// The ring is a root of its own, because it alone changes in every frame.
+// The ring of servers is rendered as a separate root, because it is the only part that changes in every frame.
 const player: Player = new Player(course, (part) => {
   const Page = player.timeline.link.isPresenting ? Presenting : Lab
   if (part === 'all') render(<Page player={player} />, document.getElementById('lab')!)

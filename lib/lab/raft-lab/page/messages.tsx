@@ -1,3 +1,4 @@
+/** The panels of the Raft lab's page that list the messages in transit, and let the user inspect, drop, delay or duplicate one. */
 import type { Message, MessageType } from '../../../raft/core/index.js'
 import { formatLabSeconds } from '../link.js'
 import type { InFlightMessage } from '../network.js'

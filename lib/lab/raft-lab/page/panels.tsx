@@ -1,3 +1,7 @@
+/**
+ * The read-only panels of the Raft lab's page: an indicator lamp for each safety property, the explanations of events, the
+ * client's requests, and where skein deviates from Ongaro's Raft thesis.
+ */
 import { formatLabSeconds } from '../link.js'
 import { type SafetyProperty, safetyProperties } from '../safety.js'
 import { skeinsWay, type ThesisDeviation, thesisDeviations } from '../thesis-deviations.js'

@@ -1,3 +1,7 @@
+/**
+ * The controller of the Raft lab's page, which runs in the browser. The URL fragment (the link) encodes the whole simulated run,
+ * so any moment can be shared. A `telling` is one of a lesson's two scripted runs: with or without the Raft rule that it teaches.
+ */
 import type { Challenge } from '../challenges.js'
 import { type Course, resolveLink } from '../course.js'
 import type { Lesson, LessonRun } from '../lessons.js'
@@ -17,7 +21,7 @@ const frameMaxMs = 100
 /** In a run where nothing more happens, one press of Next skips this far. */
 const skipMaxMs = 3000
 
-/** The state of the page: ties a timeline to the browser's frames, address and history. */
+/** The state of the page. It connects a timeline to the browser's animation frames, URL and history. */
 export class Player {
   timeline = new Timeline(parseLink(''))
   isPlaying = false
@@ -28,7 +32,7 @@ export class Player {
   horizonMs = 0
   /** After a lesson's run, the presenting mode shows its question (1) and then its answer (2). */
   epilogue = 0
-  /** The time at which the presenting mode last went on. */
+  /** The simulated time from which the presenting mode last advanced. */
   previousMomentMs = 0
   readonly course: Course
   #serverId = 1
@@ -101,7 +105,7 @@ export class Player {
     return reducedMotion.matches ? undefined : this.timeline.cluster.nowMs + this.#partialMs
   }
 
-  /** Shows the run in the address. A link opens paused, so that everybody sees the same moment. */
+  /** Loads the run from the URL. A link opens paused, so that everybody sees the same moment. */
   load(): void {
     this.#stop()
     this.notice = ''
@@ -195,7 +199,7 @@ export class Player {
     this.save()
   }
 
-  /** Leaves the address alone, because browsers limit how often it may change. */
+  /** Moves to a time without updating the URL, because browsers limit how often that may change. */
   scrub(toMs: number): void {
     this.#stop()
     this.timeline.seek(toMs)
@@ -264,7 +268,7 @@ export class Player {
     }
   }
 
-  /** Redraws, and writes the present moment into the address. */
+  /** Redraws, and writes the current moment into the URL. */
   save(): void {
     this.#show()
     history.replaceState(null, '', formatLink(this.timeline.link))
@@ -317,7 +321,7 @@ export class Player {
     if (link.isPresenting && this.#isLessonOver && !this.isFinished && this.moment?.atMs !== cluster.nowMs) this.#showEpilogue(1)
   }
 
-  /** The question and the answer stand over the moment that they speak of. The slide before them is the end of the run. */
+  /** The question and the answer are shown at the moment that they refer to. The slide before them is the end of the run. */
   #showEpilogue(epilogue: number): void {
     const { askedAtMs, endMs } = this.lesson!
     this.epilogue = epilogue

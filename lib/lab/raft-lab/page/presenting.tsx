@@ -1,3 +1,7 @@
+/**
+ * The Raft lab's presenting mode, for lectures. It shows the simulated cluster as slides, with a caption for each key moment,
+ * followed by the lesson's question and answer.
+ */
 import { formatLabSeconds } from '../link.js'
 import { departureSince } from '../moments.js'
 import { raftRules } from '../rules.js'

@@ -1,3 +1,7 @@
+/**
+ * Draws the Raft lab's simulated cluster as SVG: servers on a circle, their connections as lines, and messages in transit as
+ * moving discs. Dragging across lines cuts or restores them.
+ */
 import { useRef, useState } from 'preact/hooks'
 import { type InFlightMessage, progressOf } from '../network.js'
 import type { LabServer } from '../server.js'

@@ -1,3 +1,4 @@
+/** The basic form controls of the Raft lab's page, and the colour of each Raft term. */
 import type { ComponentChildren } from 'preact'
 
 interface Labelled {

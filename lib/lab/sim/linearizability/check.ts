@@ -7,11 +7,14 @@ import { describeViolation } from './witness.js'
 
 /** Bounds the search by which `checkHistory` looks for a linearizable order. */
 export interface CheckOptions {
-  /** Configurations visited per key before that key is undecided. Default 1,000,000: about a quarter of a minute. */
+  /**
+   * The number of search states to visit per key before reporting it as undecided. Default 1,000,000, which takes about 15
+   * seconds.
+   */
   readonly statesMax?: number | undefined
 }
 
-/** The result of a check. `states` counts the configurations visited over all keys. */
+/** The result of a check. `states` counts the search states visited over all keys. */
 export type HistoryVerdict =
   | { readonly outcome: 'linearizable'; readonly operations: number; readonly keys: number; readonly states: number }
   /** `history` is the shortest prefix of the key's history without a legal order. `witness` is a readable explanation. */
@@ -66,7 +69,7 @@ export function checkHistory(history: readonly Operation[], { statesMax = 1_000_
   return { outcome: 'linearizable', operations: history.length, keys: keys.length, states }
 }
 
-/** Accepts the harmless spellings that a program may use: no client, and undefined for what is null or unused. */
+/** Validates and normalises the operations. A caller may omit `client`, and use undefined for fields that are null or unused. */
 function checked(history: readonly Operation[]): readonly Operation[] {
   const rejection = (option: string, expected: string, got: unknown) =>
     new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected ${expected}, got ${inspect(got, { depth: 0 })}`, { option })

@@ -1,3 +1,4 @@
+/** The input of the linearizability checker: a history of clients' operations on a key-value store, and its JSON Lines format. */
 import { SkeinError } from '../../../base/errors.js'
 
 /** What a key may hold; null is an absent key. */
@@ -13,7 +14,7 @@ export type Value = string | number | boolean | null
  * | null | may take effect at any time after `invokeUs`, or never | nothing read | as put |
  */
 export interface Operation {
-  /** Names the caller in a witness. */
+  /** Identifies the caller in the explanation of a violation. */
   readonly client: string | number
   /** `cas` is a compare-and-set. */
   readonly op: 'put' | 'get' | 'cas'

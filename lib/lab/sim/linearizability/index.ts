@@ -1,8 +1,11 @@
 /**
- * sim/linearizability: checks a recorded history of puts, gets and compare-and-sets: did every key behave like one register?
+ * A linearizability checker for recorded histories of puts, gets and compare-and-sets. For each key, it searches for an order of
+ * the operations that respects their real-time order and explains every result. If there is none, the store did not behave like a
+ * single register, and the checker explains why.
+ *
+ * Source: Herlihy, Wing 1990 (the property); Wing, Gong 1993 and Lowe 2017 (the search).
  *
  * May import: base. Must never know: who recorded the history, and how.
- * Source: Herlihy, Wing 1990 (the property); Wing, Gong 1993 and Lowe 2017 (the search).
  * @module
  */
 export { type CheckOptions, checkHistory, type HistoryVerdict } from './check.js'

@@ -1,3 +1,7 @@
+/**
+ * The depth-first search of the linearizability checker. To "place" an operation is to append it to the candidate order, and
+ * `holds` is the key's value after that order. A `mismatch` is a compare-and-set whose comparison failed.
+ */
 import { assert } from '../../../base/assert.js'
 import type { Operation, Value } from './history.js'
 
@@ -73,7 +77,7 @@ class Search {
   readonly #unknown: readonly Unknown[]
   readonly #values: readonly Value[]
   readonly #sets = new SetTable()
-  /** Unknown writes by the value they leave. */
+  /** The writes of unknown outcome, by the value that they write. */
   readonly #makers = new Map<number, number[]>()
   #states = 0
 
@@ -227,7 +231,7 @@ class Search {
   }
 }
 
-/** Sets of small numbers, each with one id: configurations then compare by id. */
+/** Interns sets of small numbers, so that search states can compare their sets by id. */
 class SetTable {
   static readonly empty = 0
   readonly #sets: ReadonlySet<number>[] = [new Set()]

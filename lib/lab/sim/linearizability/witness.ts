@@ -1,3 +1,7 @@
+/**
+ * Explains a linearizability violation in text: the longest legal order of operations that the checker found, and why no
+ * remaining operation can come next.
+ */
 import type { Operation, Value } from './history.js'
 import type { DeepestSearchPoint } from './search.js'
 

@@ -3,7 +3,7 @@
 const gracePeriod = 'set `stop_grace_period` in the file'
 const deadline = 'use `--timeout 60s`'
 
-/** Each key lists flags or subcommands, after their subcommand if they have one. */
+/** Each key is a comma-separated list of subcommands and flags. A flag is preceded by its subcommand, unless it is global. */
 export const composeAlternatives: Readonly<Record<string, string>> = {
   kill: 'use `skein compose stop`',
   'pause, unpause': 'use `skein compose stop` and `skein compose start`',

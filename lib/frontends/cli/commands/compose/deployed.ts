@@ -1,4 +1,4 @@
-/** Compares a project's files with the services that its stack has in the cluster. */
+/** Matches the services in a project's Compose files with those deployed in the cluster, for the `skein compose` commands. */
 
 import { isOneOff } from '../../../../model/spec/one-off.js'
 import { membersNamed } from '../../../../model/stacks/members.js'

@@ -72,7 +72,7 @@ async function rm(session: CliSession, refs: readonly string[], flags: RmFlags):
   return await remove(session, stack, { services: leaving, keepHistory: true })
 }
 
-/** As in Compose, a project that does not exist is removed already. */
+/** As in Compose, removing a project that does not exist succeeds. */
 async function remove(session: CliSession, stack: string, o: RemoveStackOptions): Promise<ExitCode> {
   return await removeStacks(session, [stack], o).catch((error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') || error.detail.kind !== 'stack') throw error

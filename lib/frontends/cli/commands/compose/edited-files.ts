@@ -1,4 +1,7 @@
-/** Compose mounts the files of secrets and configs, so a restart applies an edit. In skein, only a deploy does. */
+/**
+ * Warns at a restart if the files of secrets or configs were edited since the last deploy. Docker Compose mounts those files, so
+ * a restart applies an edit, but in skein only a deploy does.
+ */
 
 import { messageOf } from '../../../../base/errors.js'
 import { generationsOf, namesUsed } from '../../../../features/stacks/compose/generations.js'

@@ -59,7 +59,7 @@ async function ps(
   return exitCodes.done
 }
 
-/** A task that is on its way up is listed too, because its state says what it waits for. */
+/** A task that is still starting counts too, because its state shows what it is waiting for. */
 function isUp({ observed, desired, finished }: Task): boolean {
   return observed === 'running' || (!finished && desired === 'running' && !isTerminal(observed))
 }

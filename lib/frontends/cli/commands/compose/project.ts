@@ -1,4 +1,7 @@
-/** Finds the project that a `skein compose` command is about. */
+/**
+ * Finds and loads the Compose project for a `skein compose` command, from flags such as `-f` and `-p`. A project is deployed as
+ * the stack of the same name. Also implements `skein compose config`.
+ */
 import type { Command } from 'commander'
 import { isSkeinError } from '../../../../base/errors.js'
 import type { Stack, StackOutline } from '../../../../model/stacks/loaded-stack.js'
@@ -41,7 +44,10 @@ export function addConfigCommand(compose: Command, withSession: WithSession): vo
     .action(withSession(printProject))
 }
 
-/** Reads the project's files and prints their notes. @param named Services whose profiles are enabled. */
+/**
+ * Reads the project's files, and prints their warnings.
+ * @param named Services whose profiles are enabled.
+ */
 export async function readProject(session: CliSession, named: readonly string[] = []): Promise<Stack> {
   return await readStackFiles(session, (session.options as ProjectFlags).projectName, fileFlagsOf(session), named)
 }
@@ -63,8 +69,8 @@ export async function projectName(session: CliSession): Promise<string> {
 }
 
 /**
- * The project without its notes, and without the files of its secrets and variables. As in Compose, `-p` without `-f` reads no
- * files, and COMPOSE_PROJECT_NAME needs none.
+ * Loads the project without printing warnings, and without reading the files of its secrets and variables. As in Compose, `-p`
+ * without `-f` reads no files, and COMPOSE_PROJECT_NAME needs none.
  */
 export async function outlineProject(
   session: CliSession,

@@ -1,4 +1,7 @@
-/** An app's instructions are written for one machine. A forgotten `skein context use` must not aim them at production. */
+/**
+ * Asks for confirmation before a `skein compose` command changes the cluster of a saved context that the command line does not
+ * name. Compose instructions assume the local machine, and a forgotten `skein context use` must not send them to production.
+ */
 import { Option } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { chosenContext } from '../../contexts.js'

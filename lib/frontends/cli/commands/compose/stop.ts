@@ -50,7 +50,7 @@ async function change(
   const stack = await projectName(session)
   const { items, stale } = await (await session.cluster()).services.list({ labels: { [stackLabel]: stack } }, session.call)
   const deployed = items.map(({ name }) => name)
-  // A manager without a quorum may not know the stack, so the library must respond.
+  // A stale list from a manager without a quorum may lack the stack, so pass the names on unchecked.
   const requested = stale ? refs : await resolved(session, stack, refs, deployed)
   const missing = stale ? [] : requested.filter((name) => !deployed.includes(name))
   const names = requested.filter((name) => !missing.includes(name))

@@ -1,3 +1,7 @@
+/**
+ * `skein backup`, which writes the cluster state to an encrypted file or takes an off-site backup, and `skein restore`, which
+ * bootstraps a new cluster's data directory from such a file.
+ */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { formatMemory } from '../../../../base/text/size-text.js'

@@ -1,3 +1,7 @@
+/**
+ * `skein backups`: schedules, lists, pins and verifies off-site backups, which hold the cluster state and volumes in S3 or a
+ * directory. The API calls one such backup a "run".
+ */
 import type { Command } from 'commander'
 import { formatMemory } from '../../../../base/text/size-text.js'
 import { s3From, scheduleDefaults } from '../../../../model/data/off-site.js'

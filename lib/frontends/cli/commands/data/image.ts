@@ -1,3 +1,7 @@
+/**
+ * `skein image`: pushes, lists and removes the images that the cluster stores itself, so that nodes can run them without a
+ * registry.
+ */
 import type { Command } from 'commander'
 import { formatMemory } from '../../../../base/text/size-text.js'
 import type { StoredImage } from '../../../../protocol/contract/data/stored-images.js'
@@ -52,7 +56,7 @@ async function list(session: CliSession): Promise<ExitCode> {
     { head: 'SERVICES', text: ({ services }) => services.join(', ') },
   ]
   const all = await (await session.cluster()).images.list(session.call)
-  // Scripts pass the bare names to `image rm`.
+  // With --quiet, omit the earlier images of a tag, because scripts pass these names to `image rm`.
   const items = all.items.filter(({ isEarlier }) => !(isEarlier && session.output.options.quiet))
   session.output.list({ ...all, items }, columns, ({ name }) => name)
   return exitCodes.done

@@ -1,4 +1,4 @@
-/** `skein secret` and `skein config`. The commands are the same, except that a config's data is shown. */
+/** `skein secret` and `skein config`. Both kinds of "payload" have the same commands, except that only a config's data is shown. */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'

@@ -1,4 +1,7 @@
-/** `skein up --restore`: founds the directory before the peer starts, and imports the volumes while it runs. */
+/**
+ * Disaster recovery on this machine, for `skein up --restore`. It bootstraps a new cluster's data directory from an off-site
+ * backup (a "run") before the peer starts, and restores the volumes once it is running.
+ */
 
 import { isSkeinError, messageOf } from '../../../../base/errors.js'
 import { pause } from '../../../../base/pause.js'
@@ -19,7 +22,7 @@ interface Flags extends RestoreFlags {
   readonly restoreNodes?: number
 }
 
-/** After a failure of the cluster or the target, such as an election or an outage. */
+/** The retry delay after a failure of the cluster or the backup storage, such as an election or an outage. */
 const againMs = 10_000
 
 /** Resolves with the work that follows the peer's start. That work never rejects, because the peer has to go on serving. */
@@ -32,7 +35,8 @@ export async function prepareRebuild(
   if (join !== undefined)
     throw invalidOption('restore', 'it bootstraps a new cluster, so omit it on a node that joins one', target.url)
   const print = (line: string): void => deps.stderr.write(`${escapeControls(line)}\n`)
-  // A unit that keeps the flag must start without the passphrase once the data is back.
+  // Read the passphrase only when it is needed. A systemd unit that still has --restore must start without it once the data is
+  // restored.
   let pending: Promise<string> | undefined
   const passphrase = async (): Promise<string> => {
     pending ??= lineOfStdin(deps, 'set SKEIN_PASSPHRASE, or give it on stdin')
@@ -68,6 +72,10 @@ export async function prepareRebuild(
   }
 }
 
+/**
+ * The server's side of `skein server add --restore`. Bootstraps the data directory from stdin, which carries a JSON header line
+ * and then the backup's cluster state.
+ */
 export async function foundFromStdin(
   { deps }: CliSession,
   location: { readonly dir: string; readonly name: string },

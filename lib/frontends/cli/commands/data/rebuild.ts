@@ -1,4 +1,7 @@
-/** What `skein up --restore` and `skein server add --restore` share, and the commands of a rehearsal. */
+/**
+ * The flags and progress output for disaster recovery ("rebuild"), which `skein up --restore` and `skein server add --restore`
+ * share. Also implements `skein rehearsal`, which manages a test restore.
+ */
 
 import { type Command, Option } from 'commander'
 import { isSkeinError } from '../../../../base/errors.js'
@@ -63,7 +66,7 @@ export function rebuildPrinter({ clock }: CliDeps, print: (line: string) => void
     if (event.type === 'restored') print(`✔ ${nameOf(event.volume)}: restored on ${event.volume.to}`)
     if (event.type === 'failed') print(`✘ ${nameOf(event.volume)} is not restored, and its tasks wait: ${event.error.message}`)
     if (event.type === 'failed' && isSkeinError(event.error, 'ERR_SKEIN_CORRUPT')) {
-      // The directory is founded, so `--restore` with another run would be refused.
+      // The data directory is already bootstrapped, so `--restore` with another backup would be refused.
       const command = `skein volume restore ${shellName(event.volume.name)} --from URL --run RUN`
       print(`  restore it from another backup with ${withNamespaceFlag(command, event.volume.namespace)}`)
     }

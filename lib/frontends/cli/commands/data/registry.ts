@@ -1,3 +1,4 @@
+/** `skein registry`: stores credentials for private image registries in the cluster, so that every node can pull from them. */
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { decodeText } from '../../../../base/text/decode-text.js'

@@ -5,7 +5,10 @@ import { isCalled, isRelative } from '../../../../model/data/volume.js'
 import type { ExitCode } from '../../exit-codes.js'
 import type { CliSession } from '../../session.js'
 
-/** Wraps a command whose first argument is a volume. A path that leads to no bound directory may still name an uploaded one. */
+/**
+ * Wraps a command whose first argument is a volume. A relative path is made absolute if the cluster tracks that directory.
+ * Otherwise it is passed on unchanged, because it may name an uploaded folder.
+ */
 export function withVolumeName<Name extends string | undefined, Rest extends unknown[]>(
   command: (session: CliSession, name: Name | string, ...rest: Rest) => Promise<ExitCode>,
 ) {

@@ -1,4 +1,7 @@
-/** The commands that move, copy, export and restore the data of volumes. */
+/**
+ * The `skein volume` commands that move, snapshot, restore, export and import data. The API calls a snapshot a `copy`, and a
+ * move, snapshot or restore in progress a "transfer".
+ */
 
 import { open } from 'node:fs/promises'
 import { resolve } from 'node:path'
@@ -115,6 +118,7 @@ interface Flags {
 
 const doneLabels = { move: 'moved to', return: 'back on', restore: 'restored on', copy: 'snapshot created on' } as const
 
+/** Starts a transfer, shows its progress unless detached, and prints the result with any follow-up hints. */
 async function follow(
   session: CliSession,
   { detach }: Flags,
@@ -146,7 +150,8 @@ async function follow(
       (each) => each.kind === 'replaced' && each.volumes.some((name) => transfer.volumes.includes(name)),
     )
     printRetainedCopies(session, retained)
-    // A volume's source is deleted, so a restored cluster would wait for it. An old directory would be used.
+    // Only directories need this hint. A moved volume's original is deleted, so a cluster restored from an older backup would
+    // wait for it, but it would use an outdated directory.
     if (kind === 'move' && transfer.volumes.some((name) => name.startsWith('/')))
       session.output.print(
         `if you use skein backup FILE, repeat it: an earlier file restores the outdated directory on ${transfer.from}`,
@@ -220,7 +225,8 @@ async function restore(session: CliSession, name: string, flags: Flags): Promise
         rebuild.restoreVolume(volume, source, { ...o, to, force, onBytes, onWarning }),
       )
     return await restoreAs(name).catch((error: unknown) => {
-      // Project files, and directories that the cluster has forgotten, have no binding.
+      // Retry with the absolute path. The cluster cannot resolve a relative one for project files, or for directories that it no
+      // longer tracks.
       if (!isRelative(name) || !isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') || error.detail.ref !== name) throw error
       return restoreAs(resolve(session.deps.cwd, name))
     })

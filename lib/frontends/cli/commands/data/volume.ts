@@ -1,3 +1,7 @@
+/**
+ * `skein volume`: lists, inspects, binds and removes volumes. A volume is "bound" to the node that has its data, and its tasks
+ * run there.
+ */
 import type { Command } from 'commander'
 import { formatMemory } from '../../../../base/text/size-text.js'
 import { ageText } from '../../../../model/data/transfer.js'

@@ -1,4 +1,4 @@
-/** The arguments of `cp`, and where a copy lands. The rules are those of `docker cp`. Pure. */
+/** Parses the arguments of `cp`, and decides where the copied files go, by the rules of `docker cp`. No I/O happens here. */
 import { SkeinError } from '../../../../base/errors.js'
 import type { PathStat } from '../../../../model/tasks/task-io.js'
 

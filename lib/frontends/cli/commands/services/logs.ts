@@ -1,3 +1,4 @@
+/** The flags and output shared by the CLI commands that show logs, such as `skein service logs`. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Command, Option } from 'commander'
@@ -50,7 +51,10 @@ export function addLogOptions(command: Command): Command {
     .option('-t, --timestamps', 'show timestamps')
 }
 
-/** Connects. A peer that is stopped, still starts or does not listen gives no lines, so the error then leads to its files. */
+/**
+ * Connects to the cluster. If that fails, for example because the peer is stopped or still starting, the error points to the
+ * node's local log files, if it has any.
+ */
 export async function clusterForLogs(session: CliSession): Promise<Cluster> {
   return await session.cluster().catch((error: unknown) => {
     const logsDir = join(dataDir(session.deps, session.options), 'tasks', 'logs')
@@ -60,10 +64,14 @@ export async function clusterForLogs(session: CliSession): Promise<Cluster> {
   })
 }
 
-/** The flags as the API wants them. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+/**
+ * Converts the flags to the API's log options.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
 export function logOptions(session: CliSession, flags: LogFlags): LogOptions {
   const { follow = false, until, grep, ignoreCase, stream, head, traces } = flags
-  // A script that asks for a number of lines, or for JSON, may count what it gets.
+  // Notices about gaps in the logs (`coverage`) are extra lines. A script that asks for a number of lines, or for JSON, may count
+  // them, so it gets none by default.
   const isForPeople =
     session.output.options.format === 'table' && (session.deps.stderr.isTTY || (flags.tail ?? head) === undefined)
   return {
@@ -103,7 +111,7 @@ export async function printLogs<Line extends LogLine>(
         continue
       }
       const time = flags.timestamps === true ? `${line.at.toISOString()} ` : ''
-      // A pipe or a file must also get the requests that failed.
+      // The whole access log goes to stdout, so that a pipe or a file also gets the failed requests.
       const displayed: LogLine = flags.access || flags.isMerged ? { ...line, stream: 'stdout' } : line
       if (isForPeople && line.notice !== undefined) printer.print('', line)
       else if (isForPeople && flags.logPrefix === false) printer.print(time, displayed)

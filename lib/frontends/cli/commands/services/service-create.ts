@@ -1,4 +1,7 @@
-/** `skein service create`, and what it shares with `update`: a checked spec from flags, and files of variables. */
+/**
+ * `skein service create` and `skein run`, with the helpers that `update` shares: building a validated spec from flags, and
+ * reading env files.
+ */
 
 import { basename, resolve } from 'node:path'
 import type { OptionValues } from 'commander'
@@ -46,7 +49,7 @@ async function warnOfNoDocker(session: CliSession, { name, task }: ServiceSpec):
   const driver = driverOf(task)
   if (driver !== defaultImageDriver) return
   const { nodes } = await session.cluster()
-  // A key may lack the right to list nodes. Any other error is reported by the write that follows.
+  // The access key may lack permission to list nodes. Any other error is reported by the write that follows.
   const listed = await nodes.list(session.call).catch(() => undefined)
   if (listed === undefined || !lacksDocker(driver, listed.items)) return
   const text = `no node has Docker, so ${name} waits until one does`
@@ -63,7 +66,7 @@ export async function withFilesSent(session: CliSession, spec: ServiceSpec): Pro
   })
 }
 
-/** Resolves the spec's tag, and warns if the registry did not deliver. */
+/** Pins the spec's image by resolving its tag, and prints a warning if the registry lookup fails. */
 export async function withImagePinned(session: CliSession, spec: ServiceSpec): Promise<ServiceSpec> {
   const onWarning = (text: string): void => printNotice(session, { type: 'warning', about: 'image', text })
   return await (await session.cluster()).images.pin(spec, { ...session.call, onWarning })

@@ -1,4 +1,4 @@
-/** `skein service rebalance`. */
+/** `skein service rebalance`: moves tasks so that each service is spread evenly across the nodes. */
 
 import { describeServiceReason } from '../../../../model/reasons/service.js'
 import { isAlreadyRebalancing, type RebalancePlan, tasksText } from '../../../../model/tasks/rebalance.js'
@@ -11,7 +11,7 @@ interface RebalanceFlags {
   readonly detach?: true
 }
 
-/** Without names, takes every service, and passes over those that cannot move now. */
+/** Without names, rebalances every service, and skips those whose tasks cannot be moved now. */
 export async function rebalanceServices(session: CliSession, refs: readonly string[], flags: RebalanceFlags): Promise<ExitCode> {
   const { services } = await session.cluster()
   const names = refs.length > 0 ? refs : (await services.list({}, session.call)).items.map(({ name }) => name)

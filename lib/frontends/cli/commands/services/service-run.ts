@@ -16,7 +16,7 @@ interface RunFlags {
   readonly tty?: boolean
 }
 
-/** A task that has not started after this long is explained on stderr. */
+/** If the task has not started after this long, the reason is printed on stderr. */
 const explainAfterMs = 3_000
 
 export function addServiceRun(service: Command, withSession: WithSession): void {
@@ -52,7 +52,7 @@ async function runOnce(session: CliSession, ref: string, command: readonly strin
   return await printRun(session, run)
 }
 
-/** Prints a run's lines, and resolves with its exit code. */
+/** Prints the output of a one-off command, and resolves with its exit code. */
 export async function printRun(session: CliSession, run: JobRun): Promise<ExitCode> {
   const { output, deps, signal } = session
   // The explanation is optional. The loop below reports a lost cluster.

@@ -20,7 +20,9 @@ export function addServiceStopCommands(service: Command, withSession: WithSessio
   )
 }
 
-/** All stops are stored before the first wait, so that an offline node leaves no service running. */
+/**
+ * Requests every stop before waiting for any. Otherwise, waiting for an offline node would leave the remaining services running.
+ */
 async function stop(session: CliSession, refs: readonly string[], { detach = false }: WaitFlags): Promise<ExitCode> {
   const { services } = await session.cluster()
   const stopped: Service[] = []

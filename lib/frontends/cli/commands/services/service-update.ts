@@ -15,8 +15,8 @@ import { readEnvFiles, type SpecFlags, specFrom, withFilesSent, withImagePinned 
 import { waitFor } from './service-wait.js'
 
 /**
- * Reads `update SERVICE --flag … -- COMMAND…` and `update --name SERVICE --flag … COMMAND…`. In the second, flags end where the new command
- * begins; in the first they may stand on both sides of the service.
+ * Parses `update SERVICE --flag … -- COMMAND…` and `update --name SERVICE --flag … COMMAND…`. In the first form, flags may come
+ * before or after the service. In the second, they end where the new command begins.
  */
 export class UpdateCommand extends Command {
   override parseOptions(input: string[]): ParseOptionsResult {
@@ -76,7 +76,7 @@ async function changeSettings(
   const changes = changesFrom('update', input, { ...deps, fileEnv })
   return write(session, ref, options, {
     change: (spec) => {
-      // By itself, `--replicas` is a scale, which a service with `autoscale` refuses.
+      // `--replicas` alone is manual scaling, which is rejected for an autoscaled service.
       if (changes.length === 1 && options.replicas !== undefined && spec.autoscale !== undefined)
         throw scalesByItself(spec.name, spec.autoscale)
       return changeSpec(spec, changes)
@@ -131,7 +131,7 @@ function hasDropped(found: readonly SettingDifference[]): boolean {
 
 interface Edit {
   readonly change: (spec: ServiceSpec) => ServiceSpec
-  /** The flags name only labels and replicas. */
+  /** The flags change only labels, the replica count or autoscaling. */
   readonly isScale?: boolean
   /** Notes for the user, printed after the differences. */
   readonly remarks: (before: ServiceSpec, found: readonly SettingDifference[]) => readonly string[]
@@ -153,7 +153,7 @@ async function write(
     if (current.rollout?.phase === 'paused' && isDeepStrictEqual(change(current.spec), current.spec))
       return waitFor(session, [current], options, 'scale')
   }
-  // The write would upload the folder too, but in silence.
+  // The update would upload the folder too, but without showing progress.
   if (options.files) await withFilesSent(session, change((await services.get(ref, session.call)).spec))
   if (!isScale) await warnOfInterruption(session, ref, change)
   let before: ServiceSpec | undefined

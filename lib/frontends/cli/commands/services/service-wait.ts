@@ -53,7 +53,7 @@ export async function waitFor(
   return exitCodes.done
 }
 
-/** Waits with progress on stderr. After a failure, the JSON holds the outcome of each service beside the error. */
+/** Waits, showing progress on stderr. After a failure, the JSON output includes each service's outcome along with the error. */
 export async function showWait(
   session: CliSession,
   changed: readonly Service[],

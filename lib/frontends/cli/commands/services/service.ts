@@ -1,3 +1,7 @@
+/**
+ * Registers `skein service …` and `skein run`, and implements the simpler subcommands: `ls`, `ps`, `inspect`, `endpoints`,
+ * `scale`, `restart`, `rm` and `logs`.
+ */
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { formatHostPort } from '../../../../base/host-port.js'

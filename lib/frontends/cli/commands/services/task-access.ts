@@ -26,7 +26,10 @@ interface ExecFlags {
 
 type Row = UnitStats & Pick<Task, 'id' | 'name' | 'nodeName'>
 
-/** A measurement takes two seconds. More of them at once would run into a link's limit on open streams. */
+/**
+ * The limit on concurrent measurements. Each takes two seconds, and more at once would reach the connection's limit on open
+ * streams.
+ */
 const measurementsMax = 32
 
 export function addTaskAccessCommands(task: Command, withSession: WithSession): void {
@@ -52,7 +55,7 @@ async function exec(session: CliSession, ref: string, command: readonly string[]
   const cluster = await session.cluster()
   const hasTerminal = flags.tty ?? (deps.isTyped && deps.stdout.isTTY && (await runsContainers(session, cluster, ref)))
   const hasInput = flags.interactive || (hasTerminal && deps.isTyped)
-  // Passing it unasked would consume the input of a script that runs this command in a loop.
+  // Stdin is not passed by default, because that would consume the input of a script that runs this command in a loop.
   if (!hasInput && deps.isRedirected?.()) session.output.print('warning: stdin is not passed to the command; add -i to pass it')
   const { user, env, workdir: workingDir } = flags
   return (await withStreams(session, { hasInput, hasTerminal }, (streams) =>

@@ -33,7 +33,11 @@ export async function copyOfTask(session: CliSession, source: string, destinatio
   return await copyTaskFiles(session, { ...request, ref: task.id }, flags)
 }
 
-/** By slot. During an update, a slot's newest task comes first. @throws {SkeinError} ERR_SKEIN_PRECONDITION if none runs */
+/**
+ * Returns a service's starting and running tasks, ordered by slot (replica number). During an update, a slot's newest task comes
+ * first.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if there are none
+ */
 export async function runningTasksOf(session: CliSession, service: string): Promise<readonly [Task, ...Task[]]> {
   const { items } = await (await session.cluster()).tasks.list({ service }, session.call)
   const [first, ...rest] = items

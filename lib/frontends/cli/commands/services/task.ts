@@ -1,3 +1,7 @@
+/**
+ * `skein task …`: lists, inspects and explains tasks, and shows their logs. A task is one attempt to run a replica (a slot) of a
+ * service. Other commands reuse the task table's columns.
+ */
 import type { Command } from 'commander'
 import { isFailing } from '../../../../model/spec/health.js'
 import type { TaskState } from '../../../../model/tasks/task.js'

@@ -1,4 +1,4 @@
-/** Shows what `skein deploy` will change, and asks. */
+/** Shows what `skein deploy` will change, and prompts for confirmation and for the stack's mode. */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { commandText } from '../../../../base/text/command-text.js'

@@ -52,6 +52,7 @@ export async function deployStack(session: CliSession, loaded: Stack, flags: Dep
     try {
       return await stacks.deploy({ loaded }, { ...options, mode })
     } catch (error) {
+      // If the user chose Compose mode at the prompt, `ask` declined the Swarm-mode plan. Deploy again in the chosen mode.
       if (mode === flags.mode || mode === 'swarm' || !isDeclined(error)) throw error
       return await stacks.deploy({ loaded: await readInMode(session, loaded, mode) }, { ...options, mode })
     }

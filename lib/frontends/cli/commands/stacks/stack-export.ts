@@ -98,7 +98,7 @@ async function fromCluster(session: CliSession, stack: string): Promise<Source> 
   const usedSecrets = used('secret')
   const { items: allSecrets } = await cluster.secrets.list({}, session.call)
   const secrets = allSecrets.filter(({ name }) => usedSecrets.has(name))
-  // The stack file knows `NAME-2` as `NAME`.
+  // Later versions of a secret or config are stored under names such as `NAME-2`. The export uses `NAME`, as the stack file does.
   const [configNames, secretNames] = [firstNames(stored), firstNames(secrets)]
   const services = running.map((spec) => withGenerations(withGenerations(spec, 'config', configNames), 'secret', secretNames))
   const configs = new Map(stored.map(({ name, data }) => [configNames.get(name) ?? name, data]))

@@ -1,4 +1,7 @@
-/** Finds and reads the files of a stack, for all commands that take them. */
+/**
+ * Finds and reads a stack's Compose files, for all CLI commands that take them. Notes (warnings and settings that are not
+ * honoured) are printed with their file and line.
+ */
 import { existsSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
@@ -107,7 +110,7 @@ export function stackInputsOfFlags(session: CliSession, stack: string | undefine
   }
 }
 
-/** Connects only when it is asked. */
+/** Lets the stack loader list nodes and services. Connects to the cluster only when one of the functions is called. */
 export function clusterSupply(session: CliSession): Pick<StackInputs, 'nodes' | 'services'> {
   return {
     nodes: async () => (await (await session.cluster()).nodes.list(session.call)).items,
@@ -119,7 +122,7 @@ export function dialectOptionsOf({ mode, reading, isCompose }: FileFlags): Diale
   return { mode, reading, isCompose }
 }
 
-/** Connects only when it is asked. */
+/** Lets the stack loader look up the deployed stack. Connects to the cluster only when the returned function is called. */
 export function findDeployed(session: CliSession): FindDeployed {
   return async (stack, named) => {
     const { deployedIn } = await import('../../../../features/stacks/compose/deployed.js')

@@ -1,4 +1,7 @@
-/** `skein stack history`, `skein stack follow` and `skein stack rollback`. */
+/**
+ * `skein stack history`, `skein stack follow` and `skein stack rollback`. They work on releases: numbered records of a whole
+ * stack as one deploy left it.
+ */
 
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import type { StackRelease } from '../../../../protocol/contract/releases.js'

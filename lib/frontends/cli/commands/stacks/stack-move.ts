@@ -1,4 +1,4 @@
-/** `skein stack move`. */
+/** `skein stack move`: moves a stack in Compose mode to another node, with its volumes and project files. */
 
 import type { StackMove } from '../../../../protocol/contract/data/stack-moves.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'

@@ -1,4 +1,4 @@
-/** Shows the events of `cluster.stacks`. */
+/** Prints the progress events and results of stack operations, such as a deploy or a rollback. */
 
 import type { DeployResult, StackEvent } from '../../../../protocol/contract/stacks.js'
 import type { LongCall } from '../../../../protocol/contract/waiting.js'

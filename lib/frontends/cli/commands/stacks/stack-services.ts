@@ -6,7 +6,10 @@ import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { CliSession } from '../../session.js'
 import { compareCodeUnits } from '../services/task.js'
 
-/** The services of a running stack. `stacks.get` would also list secrets, which a worker's key may not. */
+/**
+ * Lists the services of a running stack. It avoids `stacks.get`, which also lists secrets: a worker's key is not allowed to do
+ * that.
+ */
 export async function servicesOf(session: CliSession, cluster: Cluster, stack: string): Promise<List<Service>> {
   const found = await cluster.services.list({ labels: { [stackLabel]: stack } }, session.call)
   if (found.items.length > 0) return { ...found, items: [...found.items].sort((a, b) => compareCodeUnits(a.name, b.name)) }

@@ -1,3 +1,6 @@
+/**
+ * Registers `skein stack …` and `skein deploy`, and implements the subcommands that only list things: `ls`, `ps` and `services`.
+ */
 import { type Command, Option } from 'commander'
 import { stackModes } from '../../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
